@@ -40,6 +40,7 @@
 #include "base/names/path.h"
 #include "base/outcome.h"
 #include "base/pace.h"
+#include "base/placeholder.h"
 #include "base/system/pool.h"
 #include "base/view.h"
 
@@ -108,6 +109,8 @@ struct change {
     uint64_t size;     /* or SIZE_UNKNOWN */
     const char *owner; /* the client's path, which selects the encryption key; NULL: `path` */
     bool is_encrypted; /* the caller has already encrypted the content */
+    /* On a primary's disk: store this instead of a content, with the size 0; or NULL. */
+    const struct placeholder *placeholder;
     /*
      * If the kind RESUMES: the content collects at this path, and stays there if the upload ends
      * early; or NULL. Needs `expected`. See upload.kept.
@@ -204,6 +207,7 @@ copy_mtime_ns(uint64_t mtime_ns)
 struct entry {
     bool is_directory;
     bool is_special; /* a link, pipe, socket or device: only in a listing that `shows_special` */
+    bool is_placeholder; /* only on a primary: it stands for a file of `size`, and no read works */
     uint32_t mode;
     uint64_t size;
     uint64_t holes; /* bytes of a file on a disk that take no space */
@@ -249,6 +253,7 @@ struct lookup {
     bool only_files;               /* a hint: a directory may count as NOT_FOUND */
     /* In a bucket: first wait until no unanswered request can still change the path. */
     bool awaits_late_requests;
+    struct placeholder *placeholder; /* a result, if the entry is one; NULL: not wanted */
 };
 
 enum outcome blocking_lookup(struct blocking, struct lookup *, struct report *);

@@ -1,16 +1,12 @@
 #include "client/folder.h"
 
-#include "base/content_hash.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "client/pages.h"
 #include "client/session.h"
 
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 static void
 free_list(char **list)
@@ -113,7 +109,6 @@ folder_state_name(const struct folder *folder)
     return folder->state.held > 0 ? "waiting" : "failing";
 }
 
-/* A container may lack the id, and several machines may have the installer's default name. */
 bool
 folder_leaves_out(const struct folder *self, const char *below)
 {
@@ -125,26 +120,6 @@ folder_leaves_out(const struct folder *self, const char *below)
         line += length;
     }
     return false;
-}
-
-uint64_t
-folder_this_machine(void)
-{
-    char id[64] = "", name[HOST_NAME_MAX + 1] = "", *both;
-    FILE *file = fopen("/etc/machine-id", "re");
-    uint8_t hash[CONTENT_HASH_BYTES];
-    uint64_t digest;
-
-    if (file) {
-        (void) !fgets(id, sizeof id, file);
-        fclose(file);
-    }
-    gethostname(name, sizeof name - 1);
-    both = memory_print("knarr %s %s", id, name);
-    content_hash_of(view_of(both), hash);
-    free(both);
-    memcpy(&digest, hash, sizeof digest);
-    return digest >> 1 | 1;
 }
 
 void

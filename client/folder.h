@@ -57,9 +57,6 @@ char *folder_local_path(const struct folder *, const char *top, const char *path
 /* Return true if a path below the top lies in a mount or a snapshot that the watcher leaves out. */
 bool folder_leaves_out(const struct folder *, const char *below);
 
-/* Return the number by which the server tells this machine from others. Never 0. */
-uint64_t folder_this_machine(void);
-
 /* From now on, the connection may change the copies of watched folders. */
 void folder_become_watcher(struct knarr *);
 /*

@@ -57,6 +57,7 @@ on_entry(void *context, const struct message *message, struct texts *texts)
         .version = message->entry.version,
         .attributes = add_detail(texts, message->entry.attributes),
         .since_ns = message->entry.since_ns,
+        .is_placeholder = message->entry.is_placeholder,
     };
     take_hash(entry.hash, message->entry.hash);
     is_wanted = finder->found(finder->context, &entry);

@@ -46,6 +46,7 @@ struct put {
     uint64_t size; /* KNARR_SIZE_UNKNOWN until the end of the source */
     uint64_t sent;
     uint64_t credit; /* bytes that may be sent now */
+    struct put_terms terms;
     struct put_hints hints;
     bool has_begun, is_complete;
     int got; /* of put_poll: the results of message_receive */
@@ -108,6 +109,8 @@ first_message(const struct put *self)
     message = write_message(self->id, self->uri, self->size, &options);
     message.write.handover = self->hints.handover;
     message.write.holes = self->hints.holes;
+    message.write.is_served = self->terms.is_served;
+    message.write.repeats = self->terms.repeats;
     return message;
 }
 
@@ -274,7 +277,7 @@ put_offer_file(const struct knarr *session, int fd, uint64_t size)
 }
 
 enum knarr_outcome
-put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
+put_file(struct knarr *session, const char *uri, int fd, uint64_t size, struct put_terms terms,
     ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
@@ -286,6 +289,7 @@ put_file(struct knarr *session, const char *uri, int fd, uint64_t size,
         .options = write_options_of(given),
         .given = given,
         .size = size,
+        .terms = terms,
     };
     enum outcome outcome;
 
@@ -301,7 +305,8 @@ knarr_put(struct knarr *session, const char *uri, uint64_t size,
     ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *given, struct knarr_result *result)
 {
-    return put_file(session, uri, -1, size, more, context, given, result);
+    return put_file(session, uri, -1, size, (struct put_terms){ false, false }, more, context,
+        given, result);
 }
 
 static ssize_t

@@ -23,12 +23,17 @@ struct put;
 
 enum put_state { PUT_SENT, PUT_ANSWERED, PUT_INTERRUPTED };
 
+/* What a watcher says about a file of a folder without a second copy; as in WRITE. */
+struct put_terms {
+    bool is_served, repeats;
+};
+
 /*
  * Like knarr_put, for the whole content of the open file `fd`. The primary may share the blocks of
  * that file (transport/handover.h).
  */
 enum knarr_outcome put_file(struct knarr *, const char *uri, int fd, uint64_t size,
-    ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
+    struct put_terms, ssize_t (*more)(void *context, void *into, size_t capacity), void *context,
     const struct knarr_write_options *, struct knarr_result *);
 
 /* The fields of a WRITE that let the primary save space. */

@@ -12,6 +12,7 @@
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/path.h"
 #include "base/system/mount.h"
 #include "base/system/rights.h"
 #include "conf/invitation.h"
@@ -184,6 +185,23 @@ conf_receivers(const struct conf *conf)
     for (size_t b = 0; b < conf->backup_count; b++)
         set |= (uint64_t) (conf->backups[b].receives && !conf->backups[b].is_standby) << b;
     return set;
+}
+
+const struct conf_folder *
+conf_folder_of(const struct conf *conf, const char *path)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(path, conf->folders[i].target) == 0 ||
+            path_is_under(view_of(path), view_of(conf->folders[i].target)))
+            return &conf->folders[i];
+    return NULL;
+}
+
+bool
+conf_takes_placeholders(const struct conf *conf, const struct conf_folder *folder)
+{
+    return folder && !folder->has_copy && !conf->cluster.name &&
+        strcmp(conf->primary.kind, "local") == 0;
 }
 
 bool

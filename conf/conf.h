@@ -143,6 +143,7 @@ struct conf_folder {
     char *path;         /* absolute */
     char *uri, *target; /* `target` is the URI's path in the places */
     bool is_external;   /* a user runs the watcher, not the server */
+    bool has_copy;      /* else the primary may keep placeholders (base/placeholder.h) */
     char **excludes;    /* ends with NULL; or NULL */
     char **includes;    /* likewise: the network mounts and snapshots that are copied */
     uint64_t away_days; /* until a sleeping machine or an unplugged disk is a fault */
@@ -281,6 +282,10 @@ size_t conf_all_backups(const struct conf *); /* the number, with the idle backu
 bool conf_keeps_manifests(const struct conf *);
 /* Return true if the holes of a sparse file take no space on the primary. Looks at its disk. */
 bool conf_keeps_holes(const struct conf_backend *primary);
+/* Return the watched folder whose copy has this path, or NULL. */
+const struct conf_folder *conf_folder_of(const struct conf *, const char *path);
+/* Return true if new large files of the folder, which may be NULL, can get placeholders. */
+bool conf_takes_placeholders(const struct conf *, const struct conf_folder *);
 bool backup_has_worker(const struct conf_backend *);
 /*
  * Return true if "sync" reaches its count only with volatile backups.  Writes then wait for fewer

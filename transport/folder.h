@@ -36,6 +36,7 @@ enum { FOLDER_REPORT_MS = 1000, FOLDER_REPORT_AT_REST_MS = 5000, FOLDER_SILENCE_
  */
 enum { FOLDER_NEVER_CURRENT = 1 };
 enum { FOLDER_TROUBLE_BYTES = 768, FOLDER_LIST_BYTES = 4096 }; /* a sentence; a list of paths */
+enum { FOLDER_FETCH_MS = 10000 }; /* for a watcher's answer to a FETCH */
 enum { FOLDER_FREE_PERCENT = 5 }; /* of the primary's disk; a watcher leaves this part free */
 
 /*
@@ -58,6 +59,9 @@ folder_baseline_next(char **rest, uint64_t *identity, const char **path)
     *path = end + (*end == ' ');
     return true;
 }
+
+/* Return the number by which the server tells this machine from others. Never 0. */
+uint64_t folder_this_machine(void);
 
 /* Return the bytes that watchers may use on a disk. Some file systems count no blocks. */
 static inline uint64_t

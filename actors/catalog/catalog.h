@@ -64,6 +64,7 @@ struct catalog_row {
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: not known yet */
     struct view attributes;           /* plain; valid until the next row is read */
     bool is_append;                   /* the change has only added bytes */
+    bool is_placeholder;              /* the primary has no more than that (base/placeholder.h) */
     bool is_uncertain; /* a change has failed, and may or may not have reached the primary */
     /* If the primary is a bucket. Only catalog_row_note_etag() sets it. */
     struct checked_object object;

@@ -26,11 +26,14 @@
 static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tombstone");
 #define IS_TOMBSTONE "kind = 2"
 #define IS_INCOMPLETE "(is_uncertain OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
+/* The bits of the column is_append, which has its name from a time when it had only one. */
+enum { FLAG_APPEND = 1, FLAG_PLACEHOLDER = 2 };
+#define PLACEHOLDER_BIT "(is_append & 2)"
 #define MAY_EXIST "(kind <> 2 OR is_uncertain)"
 #define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_uncertain)"
 #define SHOWN                                                                             \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
-    "attributes"
+    "attributes, " PLACEHOLDER_BIT
 #define BRIEF "SELECT path, position, seq, kind, size, mtime_ns FROM file"
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
@@ -101,13 +104,13 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
-        " is_uncertain, hash, attributes, step(1), 0,"                                             \
+        " is_uncertain, hash, attributes, step(1), " PLACEHOLDER_BIT ","                           \
         " (SELECT iif(seq = ?3, previous_seq, seq) FROM file AS target"                            \
         " WHERE target.path = " MOVED_PATH "), NULL, NULL FROM file" IN_BATCH                      \
         " AND " MAY_BE_SHOWN)                                                                      \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
-        " mode = 0, is_uncertain = 0, hash = NULL, attributes = NULL,"                             \
+        " mode = 0, is_uncertain = 0, hash = NULL, attributes = NULL, is_append = 0,"              \
         " previous_seq = seq, position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                  \
     STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_uncertain = 1" IN_BATCH)                        \
     STATEMENT(BATCH_UNCERTAIN_MOVED,                                                               \

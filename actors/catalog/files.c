@@ -36,6 +36,7 @@ enum {
     UNCERTAIN,
     HASH,
     ATTRIBUTES,
+    IS_PLACEHOLDER,
     CONTENT_ID,
     ETAG,
     CHECKED
@@ -191,6 +192,7 @@ read_entry(const struct catalog *self, sqlite3_stmt *row, struct entry *entry)
     if (kind == REMOVE || catalog_column_number(row, POSITION) <= self->sharing.lost_position)
         return false;
     *entry = (struct entry){ .is_directory = kind == MKDIR,
+        .is_placeholder = catalog_column_number(row, IS_PLACEHOLDER),
         .mode = (uint32_t) catalog_column_number(row, PERMISSIONS),
         .size = kind == MKDIR ? 0 : catalog_column_number(row, SIZE),
         .mtime_ns = catalog_column_number(row, MTIME) };

@@ -8,7 +8,8 @@ entry_message(const char *uri, const struct entry *entry)
             .is_directory = entry->is_directory,
             .mode = entry->mode,
             .size = entry->is_directory ? 0 : entry->size,
-            .mtime_ns = entry->mtime_ns } };
+            .mtime_ns = entry->mtime_ns,
+            .is_placeholder = entry->is_placeholder } };
 }
 
 void

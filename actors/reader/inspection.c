@@ -103,7 +103,15 @@ identify(struct sources *sources, struct fiber *fiber, bool is_plain, const stru
 {
     struct report report = { .cause = CAUSE_NONE };
 
-    if (hash_file(sources, fiber, is_plain, file, version, &report))
+    if (file->entry.is_placeholder && file->placeholder->hash_length == CONTENT_HASH_BYTES) {
+        *version =
+            (struct fingerprint){ .size = file->entry.size, .mtime_ns = file->entry.mtime_ns };
+        content_hash_from(version->hash, placeholder_hash(file->placeholder));
+        return true;
+    }
+    if (file->entry.is_placeholder)
+        report.cause = CAUSE_DAMAGED;
+    else if (hash_file(sources, fiber, is_plain, file, version, &report))
         return true;
     *version = *recorded;
     return stays_unreadable(source_primary(sources, fiber), &report) &&
@@ -116,7 +124,8 @@ inspect(struct sources *sources, struct fiber *fiber, bool is_plain, const char 
 {
     struct message message = { .tag = ROW, .row = { .path = view_of(path), .kind = REMOVE } };
     struct attributes attributes;
-    struct lookup file = { .path = path, .attributes = &attributes };
+    struct placeholder placeholder = { .size = 0 };
+    struct lookup file = { .path = path, .attributes = &attributes, .placeholder = &placeholder };
     struct report report;
     const struct blocking primary = source_primary(sources, fiber);
     struct fingerprint version;
@@ -131,6 +140,7 @@ inspect(struct sources *sources, struct fiber *fiber, bool is_plain, const char 
     if (outcome == DONE) {
         message.row.kind = file.entry.is_directory ? MKDIR : PUT;
         message.row.mode = file.entry.mode;
+        message.row.is_placeholder = file.entry.is_placeholder;
     }
     if (message.row.kind == PUT) {
         if (!identify(sources, fiber, is_plain, &file, &recorded, &version))

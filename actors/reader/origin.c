@@ -212,9 +212,8 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
     return outcome;
 }
 
-/* Wait a moment and return true, if some place may not be open yet. */
-static bool
-await_opening(struct job *job)
+bool
+origin_await_opening(struct job *job)
 {
     if (clock_ms() >= job->all->opening_until_ms)
         return false;
@@ -223,12 +222,8 @@ await_opening(struct job *job)
     return true;
 }
 
-/*
- * Read from any backup. `failure` and the report are the primary's, and stay if no backup helps.
- * For a released file, `failure` is DONE.
- */
-static enum outcome
-read_backups(struct job *job, enum outcome failure)
+enum outcome
+origin_read_backups(struct job *job, enum outcome failure)
 {
     struct report why;
     enum outcome outcome;
@@ -246,7 +241,7 @@ read_backups(struct job *job, enum outcome failure)
         envelope_close(&located);
         if (outcome != DONE && has_changed(job))
             return job_begin_again(job);
-    } while (outcome != DONE && why.cause != CAUSE_CONFLICT && await_opening(job));
+    } while (outcome != DONE && why.cause != CAUSE_CONFLICT && origin_await_opening(job));
     if (outcome != DONE && failure != DONE && why.cause != CAUSE_CONFLICT)
         return failure;
     if (outcome != DONE)
@@ -262,8 +257,9 @@ read_released(struct job *job)
     reading->entry = job->file.entry;
     reading->got = 0;
     reading->stored_size = 0;
-    return reading->length == 0 || reading->offset >= reading->entry.size ? DONE
-                                                                          : read_backups(job, DONE);
+    return reading->length == 0 || reading->offset >= reading->entry.size
+        ? DONE
+        : origin_read_backups(job, DONE);
 }
 
 /* ---- from the primary ----------------------------------------------------------------------- */
@@ -376,7 +372,7 @@ read_instead(struct job *job, enum outcome outcome, bool was_read)
         take_as_stored(reading);
     job->repairs = !is_edited && !is_archived;
     job->is_edited = is_edited;
-    return read_backups(job, outcome);
+    return origin_read_backups(job, outcome);
 }
 
 /*
@@ -394,6 +390,8 @@ read_primary(struct job *job, bool is_second_try)
     reading->entry = (struct entry){ .version = 0 };
     reading->ahead_key = job->file.is_uncertain ? 0 : job->file.position;
     stored = outcome = blocking_read(source_primary(job->all, job->fiber), reading, job->report);
+    if (outcome != DONE && job->file.entry.is_placeholder && had_hash)
+        return placeholder_read(job);
     if (outcome == DONE ? job->choice == READ_STORED : !is_about_file(job))
         return outcome;
     if (outcome == DONE && is_recorded(job, &outcome)) {
@@ -429,7 +427,7 @@ origin_read(struct job *job)
     if (job->file.content_id)
         return read_released(job);
     if (job->choice == READ_BACKUPS)
-        return read_backups(job,
+        return origin_read_backups(job,
             report_set(job->report, REFUSED, CAUSE_DAMAGED,
                 "no copy has the recorded hash: the file is damaged or lost"));
     if (job->choice == READ_STORED || job->file.is_uncertain)

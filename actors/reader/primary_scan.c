@@ -46,6 +46,7 @@ expect(void *sources, struct fiber *fiber, const char *path, struct expected *ex
         expected->kind = file.entry.is_directory ? EXPECT_DIRECTORY : EXPECT_FILE;
     expected->position = file.position;
     expected->content = file.recorded;
+    expected->is_placeholder = file.entry.is_placeholder;
     if (is_bucket(self)) /* else the ETag is that of a former primary */
         expected->object = file.object;
     expected->compares = SAME_ATTRIBUTES;

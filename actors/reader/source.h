@@ -54,8 +54,16 @@ enum source_choice {
     READ_BACKUPS,  /* any right copy on a backup */
 };
 
+/* Where the content comes from if the primary has only a placeholder. */
+enum placeholder_source {
+    PLACEHOLDERS_FROM_BACKUPS,
+    PLACEHOLDERS_FROM_FOLDER, /* or else from the backups; the caller must check the hash */
+    PLACEHOLDERS_FAIL,        /* the caller asks about the primary's own copy */
+};
+
 struct source_options {
     enum source_choice choice;
+    enum placeholder_source placeholders;
     bool asks_backups;          /* the backups that serve reads come before the origin */
     uint64_t version;           /* as in READ; such a backup with another version does not answer */
     uint64_t stale_ms, min_seq; /* as in ROUTE */
@@ -91,7 +99,7 @@ void sources_init(struct sources *, const struct conf *);
 void sources_fini(struct sources *); /* after the end of all jobs */
 /* Follow a reload. Backups may be new or gone, so every read of a holder begins again. */
 void sources_reconfigure(struct sources *);
-/* Take a ROUTED, LOCATED, BACKUP_RESPONSE or BACKUP_ADVANCES. */
+/* Take a ROUTED, LOCATED, FOLDER_BYTES, BACKUP_RESPONSE or BACKUP_ADVANCES. */
 void sources_receive(struct sources *, struct envelope *);
 void sources_woken(struct sources *);                             /* for timeouts */
 void sources_scan(struct sources *, const struct message_scan *); /* primary_scan.c */

@@ -2,10 +2,11 @@
 #define ACTORS_READER_SOURCE_INTERNAL_H
 
 /*
- * source_internal - shared by the two parts of source.h.
+ * source_internal - shared by the parts of source.h.
  *
  *     source.c   chooses the source; reads from the backups that serve reads
  *     origin.c   reads from the last source: the primary, or the backups that stand in
+ *     placeholders.c   reads a file of which the primary has only a placeholder
  */
 
 #include "actors/reader/source.h"
@@ -40,6 +41,13 @@ enum outcome job_begin_again(struct job *);
 size_t job_turn_of(const struct job *, uint64_t serial);
 
 enum outcome origin_read(struct job *);
+bool origin_await_opening(struct job *); /* wait a moment, if some place may not be open yet */
+/*
+ * Read from any backup. `failure` and the report are the primary's, and stay if no backup helps.
+ * For a released file, `failure` is DONE.
+ */
+enum outcome origin_read_backups(struct job *, enum outcome failure);
+enum outcome placeholder_read(struct job *);
 void origin_ask_for_repair(const struct job *); /* the primary's file has another hash */
 
 #endif

@@ -136,7 +136,10 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
         DL_APPEND(all->waiting, self);
     fiber_wait(self->fiber, &self->may_read);
     outcome = source_read(all->sources, self->fiber,
-        &(struct source_options){ .choice = READ_STORED }, reading, NULL, report);
+        &(struct source_options){ .choice = READ_STORED,
+            .placeholders =
+                self->kind == PULL_VERIFICATION ? PLACEHOLDERS_FAIL : PLACEHOLDERS_FROM_FOLDER },
+        reading, NULL, report);
     next = fiber_is_cancelled(self->fiber) ? NULL : all->waiting; /* all jobs end together */
     all->reads -= !next;
     if (next) {

@@ -187,6 +187,8 @@ on_write(void *arg, struct envelope *envelope)
         return;
     r->change.how = m->how;
     r->change.holes = m->holes;
+    r->change.is_served = m->is_served && r->session->is_watcher && m->how == REPLACE;
+    r->change.repeats = m->repeats;
     r->change.offset = m->offset;
     r->change.size = m->size;
     r->change.mode = (uint32_t) m->mode;

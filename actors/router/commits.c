@@ -80,6 +80,7 @@ commit_note_stage(struct request *r, const struct message_staged *m)
 {
     r->commit.base.size = r->upload.base_bytes;
     r->commit.result_size = m->size;
+    r->commit.is_placeholder = m->is_placeholder;
     content_hash_from(r->commit.base.hash, m->head_hash);
     r->commit.has_hash = m->hash.length == sizeof r->commit.hash;
     if (r->commit.has_hash)
@@ -97,6 +98,7 @@ change_commit(struct request *r, enum change_kind kind)
             .kind = kind,
             .is_tail = r->locked.is_tail,
             .has_grown = has_grown(r, kind),
+            .is_placeholder = kind == PUT ? r->commit.is_placeholder : r->locked.old.is_placeholder,
             .path = view_of(r->path),
             .to = view_of(r->to ? r->to : ""),
             .stage = view_of(r->upload.is_staged ? r->upload.stage : ""),
@@ -139,7 +141,12 @@ void
 change_commit_small(struct request *r, enum change_kind kind)
 {
     struct view bytes = body_view(&r->body);
+    struct report report;
 
+    if (placeholder_refuse_as_content(bytes, &report) != DONE) {
+        request_answer(r, REFUSED, &report);
+        return;
+    }
     content_hash_of(bytes, r->commit.hash);
     r->commit.has_hash = true;
     r->commit.result_size = bytes.length;

@@ -36,7 +36,8 @@ grace_ms(const struct request *r)
 {
     const bool is_restarting = r->router->args->is_restarting;
 
-    if (!r->session || r->tag == WAIT_SYNC || (r->change.waits && !is_restarting))
+    if (!r->session || r->tag == WAIT_SYNC || r->tag == SERVE ||
+        (r->change.waits && !is_restarting))
         return 0;
     if (is_restarting)
         return r->commit.is_sent && r->commit.seq == 0 ? APPLY_MS : ANSWER_MS;

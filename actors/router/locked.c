@@ -126,7 +126,8 @@ static bool
 appends_in_place(struct request *r, uint64_t head)
 {
     const struct router *self = r->router;
-    const bool extends_large_file = head == r->locked.old.size && !is_small(r, head);
+    const bool extends_large_file =
+        head == r->locked.old.size && !is_small(r, head) && !r->locked.old.is_placeholder;
     const bool is_plain_tail = r->change.size > 0 && r->change.size <= TAIL_BYTES_MAX &&
         r->change.mode == r->locked.old.mode;
     const bool is_replayable = !self->conf->redirects && !self->has_recalled;
@@ -244,6 +245,14 @@ verify_before_append(struct request *r)
     return r->locked.old.mtime_ns / 1000000000 <= r->router->args->run && verify_promoted_first(r);
 }
 
+/* Return true if the stage was meant to repeat the recorded content, and has another one. */
+static bool
+fails_to_repeat(const struct request *r)
+{
+    return r->change.repeats && r->upload.is_staged &&
+        memcmp(r->commit.hash, r->step.file.recorded.hash, sizeof r->commit.hash) != 0;
+}
+
 static void
 granted_write(struct request *r)
 {
@@ -254,6 +263,9 @@ granted_write(struct request *r)
     if (outcome == DONE && has_lost_mode(r, &old))
         outcome = report_set(&report, RETRY, CAUSE_CONFLICT,
             "The file's mode changed while it was written: %.400s", r->uri);
+    if (outcome == DONE && fails_to_repeat(r))
+        outcome = report_set(&report, REFUSED, CAUSE_CONFLICT,
+            "The file has other bytes than knarr has recorded: %.400s", r->uri);
     if (outcome == DONE && has_lost_upload(r))
         outcome =
             report_set(&report, REFUSED, CAUSE_NOT_FOUND, "The upload has ended: %.400s", r->uri);
@@ -477,7 +489,7 @@ move_file(struct request *r, const struct entry *from)
         change_commit(r, RENAME);
     } else if (verify_promoted_first(r) || fail_if_emptied(r, from)) {
         return;
-    } else if (is_small(r, from->size)) {
+    } else if (is_small(r, from->size) && !from->is_placeholder) {
         commit_rebuilt(r, RENAME, 0, from->size);
     } else {
         upload_link(r);

@@ -25,7 +25,8 @@ struct change_args {
     uint64_t mtime_ns;                 /* 0: the client gave none */
     uint64_t acks, timeout_ms;
     bool waits, recursive;
-    char *from; /* of an ASSEMBLE, whose PARTs are in the request's body */
+    bool is_served, repeats; /* as in WRITE */
+    char *from;              /* of an ASSEMBLE, whose PARTs are in the request's body */
 
     /* The one exception: if the client gave no mode, locked.c fills it in from the file. */
     uint32_t mode;
@@ -76,7 +77,7 @@ struct recall_state {
 /* commits.c: what the COMMIT says about the content, and what the journal has answered. */
 struct commit_state {
     bool is_sent;
-    bool has_content, sets_attributes; /* as in COMMIT */
+    bool has_content, sets_attributes, is_placeholder; /* as in COMMIT */
     struct fingerprint base; /* of the first bytes of the old file, if we have read them */
     uint64_t result_size;
     uint8_t hash[CONTENT_HASH_BYTES];

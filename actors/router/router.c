@@ -397,6 +397,8 @@ static const struct handler handlers[] = {
     { PRUNE_VERSIONS, on_prune_versions },
     { LIMIT, on_limit },
     { FOLDERS, on_folders },
+    { SERVE, on_serve },
+    { READ_FOLDER, on_read_folder },
     { FOLDER_REPORT, on_watcher_report },
     { SNAPSHOT_REPORT, on_snapshot_state },
     { VERIFY, on_verify },

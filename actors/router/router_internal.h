@@ -18,6 +18,7 @@
  *     reads.c          the content of files, from the primary or from a backup
  *     named_reads.c    reads from a backup that the client names
  *     recalls.c        redirected files: content that leaves the primary, or comes back
+ *     serving.c        asks a watcher for the files of which the primary has only placeholders
  *     admin.c          requests of operators
  *     counters.c       numbers for monitoring
  *     leaving.c        ends the open requests when the server stops
@@ -43,6 +44,13 @@ enum {
 };
 
 enum news_topic { NEWS_OF_FILES, NEWS_OF_FOLDERS, NEWS_TOPICS }; /* as in NEWS */
+
+/* serving.c: a connection on which a watcher serves its files. */
+struct serving {
+    char *top;                 /* the path of the folder's copy; NULL: it is no such connection */
+    uint64_t ticket, asked_ms; /* of the question that the watcher works on; or 0 */
+    struct session *prev, *next;
+};
 
 /* One client's connection. */
 struct session {
@@ -71,6 +79,8 @@ struct session {
     size_t working_count;
     bool is_resuming;
 
+    struct serving serving;
+
     size_t peer_length;
     char peer[];
 };
@@ -90,7 +100,9 @@ struct router {
     struct session *sessions;  /* by peer */
     struct session *by_age;
     struct session *blocked;
-    struct request *requests; /* by number */
+    struct session *serving;
+    struct question *questions; /* that wait for one of these sessions */
+    struct request *requests;   /* by number */
     uint64_t next_number;
     bool has_recalled; /* since the start, content has come back from a backup */
     struct request *named_reads;
@@ -125,6 +137,11 @@ bool session_is_blocked(const struct session *);
 void answers_flush(struct router *, struct session *);
 void answers_drop(struct router *, struct session *);
 void answers_woken(struct router *);
+
+/* serving.c */
+void on_serve(void *, struct envelope *);
+void on_read_folder(void *, struct envelope *);
+void serving_end(struct router *, struct session *);
 
 /* leaving.c */
 /* Take the next step of a stop. False: the router may close. */

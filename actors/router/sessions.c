@@ -36,6 +36,7 @@ void
 session_end(struct router *self, struct session *session)
 {
     lookups_forget(session);
+    serving_end(self, session);
     while (session->requests) {
         struct request *request = session->requests;
 

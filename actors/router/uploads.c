@@ -87,6 +87,7 @@ send_stage(struct request *r, struct message_stage m, struct body *take_body)
     m.owner = view_of(r->to ? r->to : r->path);
     m.mtime_ns = r->upload.mtime_ns;
     m.holes = r->change.holes;
+    m.is_served = r->change.is_served;
     m.clone = r->upload.clone;
     r->upload.clone = 0;
     send_journal(r->router, &(struct message){ .tag = STAGE, .stage = m }, take_body);

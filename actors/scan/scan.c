@@ -258,6 +258,18 @@ read_header(struct comparison *self)
     return NO_DIFFERENCE;
 }
 
+/* A placeholder is right only where the row says so. Anywhere else, the content is lost. */
+static enum finding_kind
+classify_placeholder(const struct comparison *self)
+{
+    const struct expected *expected = &self->expected;
+
+    return expected->kind == EXPECT_FILE && fingerprint_is_known(&expected->content) &&
+            !expected->is_placeholder
+        ? FINDING_DAMAGED
+        : NO_DIFFERENCE;
+}
+
 static bool
 has_other_etag(const struct comparison *self)
 {
@@ -304,6 +316,8 @@ classify(struct comparison *self)
         self->entry = lookup.entry;
         kind = classify_entry(self);
     }
+    if (self->entry.is_placeholder)
+        return kind != NO_DIFFERENCE ? kind : classify_placeholder(self);
     unread = order->keys && !self->entry.is_directory && self->entry.size > 0 ? read_header(self)
                                                                               : NO_DIFFERENCE;
     if (kind != NO_DIFFERENCE)

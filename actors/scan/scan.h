@@ -48,10 +48,11 @@ struct expected {
     uint32_t mode;                /* 0: any mode */
     enum { ANY_ATTRIBUTES, SAME_LENGTH, SAME_ATTRIBUTES } compares;
     struct attributes attributes;
-    bool is_encrypted;  /* `content` may describe encrypted bytes */
-    bool is_uncounted;  /* redirected content that no file needs, or that its own path has, too */
-    bool may_be_longer; /* after a torn append */
-    bool is_explained;  /* as in SEEN */
+    bool is_encrypted;   /* `content` may describe encrypted bytes */
+    bool is_uncounted;   /* redirected content that no file needs, or that its own path has, too */
+    bool may_be_longer;  /* after a torn append */
+    bool is_placeholder; /* the primary needs no more than that */
+    bool is_explained;   /* as in SEEN */
     char origin[PATH_BYTES_MAX + 1]; /* of a version; or "" */
 };
 

@@ -118,13 +118,39 @@ encrypted_plain_size(struct backend *self, struct fiber *fiber, const char *path
     const bool may_be_old = is_outdated && keys_count(self->args.keys) > 1;
     const bool may_have_segments = entry->size > SEGMENTS_MIN + CIPHER_OVERHEAD;
 
-    if (entry->is_directory || encrypted_is_marker(path))
+    if (entry->is_directory || entry->is_placeholder || encrypted_is_marker(path))
         return DONE;
     if (self->args.allows_other || (is_encrypting_here && (may_be_old || may_have_segments)))
         return examine_header(self, fiber, path, ahead_key, is_outdated, entry, report);
     if (is_encrypting_here && entry->size >= CIPHER_OVERHEAD)
         entry->size -= CIPHER_OVERHEAD;
     return DONE;
+}
+
+static_assert(PLACEHOLDER_HASH_BYTES >= CONTENT_HASH_BYTES + CIPHER_OVERHEAD,
+    "space for encryption");
+
+/* A hash that cannot be decrypted becomes none. So does a plain one where it may be forged. */
+static void
+decrypt_placeholder(struct backend *self, const char *path, struct placeholder *placeholder,
+    bool *is_outdated)
+{
+    const struct view stored = placeholder_hash(placeholder);
+    const bool is_encrypted = stored.length == CONTENT_HASH_BYTES + CIPHER_OVERHEAD;
+    struct bytes hash = { NULL, 0, 0 };
+    struct report ignored;
+
+    if (is_outdated)
+        *is_outdated = is_encrypted == self->args.is_plain ||
+            (is_encrypted && has_old_key(self, path, stored.at));
+    if (!is_encrypted && (self->args.is_plain || self->args.allows_other))
+        return;
+    if (is_encrypted &&
+        cipher_decrypt(self->args.keys, encrypted_owner(self, path, NULL), stored, &hash,
+            &ignored) != DONE)
+        hash.length = 0;
+    *placeholder = placeholder_of(placeholder->size, bytes_view(&hash));
+    bytes_free(&hash);
 }
 
 /*
@@ -135,15 +161,23 @@ static enum outcome
 lookup_plain(struct backend *self, struct fiber *fiber, struct lookup *lookup, bool *is_outdated,
     struct report *report)
 {
+    struct placeholder *const wanted = lookup->placeholder, placeholder;
     enum outcome outcome;
     int tries = 0;
 
+    lookup->placeholder = &placeholder;
     do {
         outcome = blocking_lookup(encrypted_inner(self, fiber), lookup, report);
         if (outcome == DONE)
             outcome = encrypted_plain_size(self, fiber, lookup->path, 0, is_outdated,
                 &lookup->entry, report);
     } while (outcome != DONE && report->cause == CAUSE_CONFLICT && ++tries < ENCRYPTED_TRIES);
+    lookup->placeholder = wanted;
+    if (outcome == DONE && lookup->entry.is_placeholder && (wanted || is_outdated)) {
+        decrypt_placeholder(self, lookup->path, &placeholder, is_outdated);
+        if (wanted)
+            *wanted = placeholder;
+    }
     if (outcome == DONE)
         encrypted_plain_attributes(self, encrypted_owner(self, lookup->path, NULL),
             lookup->attributes);
@@ -316,7 +350,7 @@ encrypted_renew(struct blocking place, const char *path, struct report *report)
     outcome = encrypted_read_raw(self, place.fiber, &reading, 0, header, sizeof header, &got,
         &entry, report);
     if (outcome != DONE)
-        return outcome;
+        return outcome; /* also for a placeholder, which is simply written again */
     is_encrypted = got == sizeof header && cipher_is_encrypted((struct view){ header, got }) &&
         !encrypted_is_known_plain(self, &reading, &entry);
     if (has_other_form(self, is_encrypted, header))

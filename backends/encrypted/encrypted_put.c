@@ -13,9 +13,10 @@
 
 struct draft {
     struct upload inner;
-    struct attributes attributes; /* in the stored form */
-    bool converts;                /* the content; else the bytes pass unchanged */
-    struct encryptor *encryptor;  /* NULL: decrypting, or the layout is not clear yet */
+    struct attributes attributes;   /* in the stored form */
+    struct placeholder placeholder; /* likewise */
+    bool converts;                  /* the content; else the bytes pass unchanged */
+    struct encryptor *encryptor;    /* NULL: decrypting, or the layout is not clear yet */
     struct decryptor *decryptor;
     struct bytes buffered; /* plain bytes, buffered until the layout is clear */
     struct bytes out;
@@ -48,6 +49,21 @@ encrypted_change(struct backend *self, struct fiber *fiber, const struct change 
 
     convert_attributes(self, &inner, &stored);
     return blocking_change(encrypted_inner(self, fiber), &inner, NULL, report);
+}
+
+/* The hash would confirm a guess of the content, so it is encrypted like a small file. */
+static void
+convert_placeholder(const struct backend *self, struct change *change, struct placeholder *stored)
+{
+    struct bytes hash = { NULL, 0, 0 };
+
+    if (!change->placeholder || self->args.is_plain)
+        return;
+    cipher_encrypt(self->args.keys, owner_of(self, change), placeholder_hash(change->placeholder),
+        &hash);
+    *stored = placeholder_of(change->placeholder->size, bytes_view(&hash));
+    bytes_free(&hash);
+    change->placeholder = stored;
 }
 
 static enum cipher_layout
@@ -122,8 +138,9 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
 
     draft->inner.change = *change;
     convert_attributes(self, &draft->inner.change, &draft->attributes);
-    draft->converts =
-        change->is_encrypted == self->args.is_plain && !encrypted_is_marker(change->path);
+    convert_placeholder(self, &draft->inner.change, &draft->placeholder);
+    draft->converts = change->is_encrypted == self->args.is_plain && !change->placeholder &&
+        !encrypted_is_marker(change->path);
     if (draft->converts) {
         draft->inner.change.size = inner_size(self, change);
         draft->inner.change.expected = expected;

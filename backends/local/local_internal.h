@@ -21,6 +21,7 @@
  *     local_trash.c      hides a tree in one step before its deletion
  *     local_read.c       lookup, read
  *     local_list.c       list
+ *     local_placeholder.c recognises a placeholder
  *     local_attributes.c the attributes of files
  *     local_probe.c      probes which times, modes and names the place can store
  *     local_names.c      file systems where several names lead to one file
@@ -351,6 +352,14 @@ enum outcome local_extend(struct backend *, int dir, const char *name, const str
 int local_stat(int fd, const char *name, struct stat *);
 
 struct entry entry_of(const struct backend *, const struct stat *);
+/*
+ * Like entry_of(), but also for a placeholder, which has the name in the directory. Without a name,
+ * `directory` is the open file itself. Returns 0, or -1 with errno: ENOENT if the place shows no such
+ * file. The last argument may be NULL.
+ */
+int local_describe(const struct backend *, int directory, const char *name, const struct stat *,
+    struct entry *, struct placeholder *);
+enum outcome local_refuse_placeholder(const struct backend *, const char *path, struct report *);
 enum outcome local_lookup(struct backend *, struct fiber *, struct lookup *, struct report *);
 enum outcome local_read(struct backend *, struct fiber *, struct reading *, struct report *);
 enum outcome local_list(struct backend *, struct fiber *, const struct listing *, struct names *,

@@ -116,16 +116,16 @@ list_sorted(const struct backend *self, int dir, const struct listing *listing, 
 {
     const char *name;
     struct stat found;
+    struct entry entry;
 
     if (names->rest.length == 0 && read_names(self, dir, listing, names) != 0)
         return -1;
     while (later_pages_next(names, listing->limit, &name)) {
-        if (local_stat(dir, name, &found) != 0) {
+        if (local_stat(dir, name, &found) != 0 ||
+            local_describe(self, dir, name, &found, &entry, NULL) != 0) {
             if (errno != ENOENT)
                 return -1;
         } else if (S_ISREG(found.st_mode) || S_ISDIR(found.st_mode)) {
-            const struct entry entry = entry_of(self, &found);
-
             names_add(names, name, &entry);
         } else if (listing->shows_special) {
             names_add(names, name, &(struct entry){ .is_special = true });

@@ -40,6 +40,7 @@ struct draft {
     struct slots *slots;     /* or NULL */
     struct sharing *sharing; /* or NULL */
     bool is_clone;
+    char head[PLACEHOLDER_BYTES]; /* the first bytes, which must not pass for a placeholder */
 };
 
 static int
@@ -135,6 +136,25 @@ finish_temporary(struct backend *self, const struct upload *upload, struct repor
     return DONE;
 }
 
+/* Write the change's placeholder, or refuse a content that would pass for one. */
+static enum outcome
+finish_placeholder(struct backend *self, const struct upload *upload, struct report *report)
+{
+    const struct change *change = &upload->change;
+    struct draft *draft = upload->draft;
+
+    if (!change->placeholder)
+        return change->whole == 0 && upload->written == sizeof draft->head
+            ? placeholder_refuse_as_content((struct view){ draft->head, sizeof draft->head },
+                  report)
+            : DONE;
+    assert(self->is_primary && upload->written == 0);
+    placeholder_pack(change->placeholder, draft->head);
+    if (disk_write_all(draft->temporary.fd, draft->head, sizeof draft->head, 0) != 0)
+        return local_failed(self, errno, "write", change->path, report);
+    return DONE;
+}
+
 static enum outcome
 complete(struct backend *self, const struct upload *upload, struct report *report)
 {
@@ -142,6 +162,8 @@ complete(struct backend *self, const struct upload *upload, struct report *repor
     struct temporary *temporary = &upload->draft->temporary;
     enum outcome outcome = names_allow(self, change->path, NULL, report); /* check again */
 
+    if (outcome == DONE)
+        outcome = finish_placeholder(self, upload, report);
     if (outcome == DONE && upload->draft->slots)
         outcome = slots_finish(upload->draft->slots, temporary, report);
     if (outcome != DONE)
@@ -205,7 +227,7 @@ needs_sums(const struct backend *self, const struct change *change)
         path_is_under(path, view_of(PARTIAL_DIRECTORY)) ||
         path_is_under(path, view_of(REDIRECTED_DIRECTORY));
 
-    return self->makes_sums && change->whole == 0 && is_content;
+    return self->makes_sums && change->whole == 0 && !change->placeholder && is_content;
 }
 
 /* Return true if the file of a PUT needs no temporary name. A crash then leaves no file. */
@@ -365,6 +387,8 @@ enum outcome
 local_write(struct backend *self, struct upload *upload, struct view bytes, struct report *report)
 {
     summing_add(&upload->draft->summing, bytes.at, bytes.length);
+    if (upload->written + bytes.length <= sizeof upload->draft->head)
+        memcpy(upload->draft->head + upload->written, bytes.at, bytes.length);
     if (upload->written < upload->kept) {
         assert(bytes.length <= upload->kept - upload->written);
         return DONE;

@@ -108,7 +108,9 @@ local_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup,
     if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode))
         return no_file(self, lookup->path, report);
     fuse_note_if_inherited(self, lookup->path, &found);
-    lookup->entry = entry_of(self, &found);
+    if (local_describe(self, self->root, below_root(lookup->path), &found, &lookup->entry,
+            lookup->placeholder) != 0)
+        return local_failed(self, errno, "look at", lookup->path, report);
     return DONE;
 }
 
@@ -204,9 +206,9 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
 {
     struct stat found;
 
-    if (local_stat(fd, NULL, &found) != 0)
+    if (local_stat(fd, NULL, &found) != 0 ||
+        local_describe(self, fd, NULL, &found, &reading->entry, NULL) != 0)
         return local_failed(self, errno, "read", reading->path, report);
-    reading->entry = entry_of(self, &found);
     if (S_ISDIR(found.st_mode))
         return local_failed(self, EISDIR, "read", reading->path, report);
     if (!S_ISREG(found.st_mode))
@@ -215,6 +217,8 @@ read_open(struct backend *self, int fd, struct reading *reading, struct report *
         return replaced(self, reading, report);
     if (attributes_find(self, fd, reading->path, reading->attributes) != 0)
         return local_failed(self, errno, "read the attributes of", reading->path, report);
+    if (reading->entry.is_placeholder)
+        return local_refuse_placeholder(self, reading->path, report);
     return read_content(self, fd, &found, reading, report);
 }
 

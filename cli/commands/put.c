@@ -36,7 +36,7 @@ uri_for(const char *uri, const char *file)
  * size could look unchanged when a backup is compared with the primary.
  */
 static enum exit_code
-put_file(struct call *call, const char *file, const char *uri,
+put_one(struct call *call, const char *file, const char *uri,
     struct knarr_write_options *write_options)
 {
     struct knarr_result result;
@@ -71,7 +71,7 @@ run_put(struct call *call)
         return EXIT_USAGE;
     uri = uri_for(call->arguments[1], file);
     if (!options.recursive || !local_is_directory(file)) {
-        code = put_file(call, file, uri, &write_options);
+        code = put_one(call, file, uri, &write_options);
     } else if (call_connect(call)) {
         several_announce_bucket(call, uri);
         code = transfer_put_tree(call->knarr, file, uri, &write_options);

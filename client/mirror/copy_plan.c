@@ -7,6 +7,7 @@
 #include "base/names/path.h"
 #include "base/names/patterns.h"
 #include "base/names/uri.h"
+#include "base/placeholder.h"
 #include "base/system/nofollow.h"
 #include "client/batch.h"
 #include "client/mirror/copy_metadata.h"
@@ -207,6 +208,7 @@ take_entry(void *context, const struct knarr_entry *entry)
     item->mtime_ns = entry->mtime_ns;
     item->mode = entry->mode & 0777;
     item->is_directory = entry->is_directory;
+    item->is_placeholder = entry->is_placeholder;
     return false;
 }
 
@@ -651,13 +653,22 @@ copy_ignores(struct copy_plan *self, const struct copy_item *item)
         own_places_leave_out(self, item);
 }
 
+bool
+copy_is_served(const struct copy_plan *self, const struct copy_item *item)
+{
+    return self->serves && item->size > PLACEHOLDER_ABOVE_BYTES;
+}
+
 uint64_t
 copy_space_for(const struct copy_plan *self, const struct copy_item *item)
 {
     const bool may_have_holes = self->keeps_holes && item->size >= DISK_HOLE_BYTES;
-    const int fd = may_have_holes ? nofollow_open_file(self->top_fd, item->path) : -1;
     uint64_t holes;
+    int fd;
 
+    if (copy_is_served(self, item))
+        return PLACEHOLDER_SPACE_BYTES;
+    fd = may_have_holes ? nofollow_open_file(self->top_fd, item->path) : -1;
     if (fd < 0)
         return item->size;
     holes = disk_count_holes(fd);
@@ -689,7 +700,7 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     compare(self, item, !self->is_absent && copy_stat_row(self, &there) ? &there : NULL);
     copy_item_fini(&there);
     item->needs_copy |= self->is_missing && !item->is_directory;
-    item->has_grown &= !self->is_missing;
+    item->has_grown &= !self->is_missing && !copy_is_served(self, item) && !there.is_placeholder;
     if (item->is_blocked || (item->destroys && self->is_protected) || self->has_failed ||
         !reserve_space(self, item)) {
         copy_item_fini(item);

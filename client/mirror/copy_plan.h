@@ -37,13 +37,14 @@ struct copy_item {
     } local;                     /* as in struct stat */
     struct stored_access access; /* in a download */
     bool is_directory;
-    bool is_link;       /* symbolic; counts as a file */
-    bool replaces_link; /* the target has a link */
-    bool is_special;    /* a device, a pipe or a socket */
-    bool is_secret;     /* a local entry that no upload may send */
-    bool needs_copy;    /* create the directory, or copy the file */
-    bool is_new;        /* the listing of the target lacks the name */
-    bool is_blocked;    /* the target has a file instead of the directory, or the reverse */
+    bool is_link;        /* symbolic; counts as a file */
+    bool replaces_link;  /* the target has a link */
+    bool is_placeholder; /* of a file on the server, as in ENTRY */
+    bool is_special;     /* a device, a pipe or a socket */
+    bool is_secret;      /* a local entry that no upload may send */
+    bool needs_copy;     /* create the directory, or copy the file */
+    bool is_new;         /* the listing of the target lacks the name */
+    bool is_blocked;     /* the target has a file instead of the directory, or the reverse */
     bool destroys;  /* the copy would replace other content, or is blocked. See `is_protected` */
     bool has_grown; /* the target has a shorter file */
     bool has_other_mode;   /* or other metadata lines */
@@ -92,6 +93,8 @@ struct copy_plan {
     bool ignores_existing; /* a file is copied only if the target lacks its name */
     uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */
     bool keeps_holes;      /* for a watcher: holes take no space on the primary */
+    bool
+        serves; /* for a watcher: it serves its large files, so the primary needs only placeholders */
     struct usual_owners usual; /* for a watcher: if they are known, we send metadata lines */
     bool is_aborted;           /* the server is gone, or a top cannot be used */
     /* A watcher's unsent removals and moves, which a question about their paths waits for; or NULL. */
@@ -116,6 +119,8 @@ bool copy_stat_row(struct copy_plan *, struct copy_item *);    /* also fills in 
 void copy_item_fini(struct copy_item *);                       /* frees these two */
 /* Return true if the item is a special file, is excluded, or belongs to knarr. */
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
+/* Return true if the primary may keep only a placeholder of a local file. */
+bool copy_is_served(const struct copy_plan *, const struct copy_item *);
 /* Return the bytes that the copy of a local file takes on the primary. */
 uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
 /*

@@ -254,12 +254,12 @@ source_put(struct local_source *self, struct knarr *knarr, const char *uri,
         self->size - (self->size == KNARR_SIZE_UNKNOWN ? 0 : (uint64_t) self->offset);
     const int whole_fd = self->offset == 0 ? self->fd : -1;
 
-    put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
+    put_file(knarr, uri, whole_fd, left, self->terms, read_more, self, write_options, result);
     for (int i = 1; i < SERVERS_MAX && goes_to_next_server(self, knarr, write_options, result);
          i++) {
         knarr_result_clear(result);
         start_again(self);
-        put_file(knarr, uri, whole_fd, left, read_more, self, write_options, result);
+        put_file(knarr, uri, whole_fd, left, self->terms, read_more, self, write_options, result);
     }
     if (self->error)
         return local_refuse(result, self->name, "read", self->error);

@@ -17,6 +17,7 @@
 #include "client/knarr.h"
 #include "client/mirror/frontend.h"
 #include "client/mirror/local.h"
+#include "client/put.h"
 
 #include <stdatomic.h>
 #include <xxhash.h>
@@ -34,6 +35,7 @@ struct local_source {
     bool is_torn;        /* the file has changed during the read, so the upload fails */
     const atomic_bool *is_cancelled; /* by another thread; or NULL */
     const struct frontend *frontend; /* set it before you send the file, or read it whole */
+    struct put_terms terms;
     struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
 };
 

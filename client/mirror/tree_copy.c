@@ -150,6 +150,7 @@ put_alone(struct tree_copy *self, struct copy_item *item, const char *path, cons
     copy_prepare_file(self->plan, item, &source, &write_options);
     source.frontend = self->plan->frontend;
     source.is_cancelled = self->plan->is_cancelled;
+    source.terms.is_served = copy_is_served(self->plan, item);
     (item->has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri,
         &write_options, &result);
     source_close(&source);
@@ -211,6 +212,7 @@ add_file(struct tree_copy *self, struct copy_item *item, const char *path, const
     request = write_message(0, uri, length, &write_options);
     request.write.handover = hints.handover;
     request.write.holes = hints.holes;
+    request.write.is_served = copy_is_served(self->plan, item);
     body_wrap(&body, bytes, length);
     add_change(upload, &request, &body, on_written);
     return true;

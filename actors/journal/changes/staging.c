@@ -7,7 +7,8 @@
  * its record. A link publishes the stage, and the next checkpoint removes the stage's own name.
  *
  * The stage of an append may have only the new bytes, the tail. The base is then only hashed. A stage
- * may also be made of other files (assemblies.h).
+ * may also be made of other files (assemblies.h). Of a file that its watcher serves, the stage may be
+ * only a placeholder (base/placeholder.h): the bytes are then only hashed.
  *
  * With redirects, the disk is only a buffer for the targets. Stages then get their space in the
  * order of their arrival, and wait while content leaves the disk (space.c).
@@ -18,8 +19,10 @@
 #include "actors/backup/transfer/partials.h"
 #include "actors/journal/changes/assemblies.h"
 #include "actors/journal/changes/stage_copies.h"
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/prefixes.h"
 #include "backends/request.h"
@@ -50,6 +53,7 @@ struct staging {
     struct upload upload;
     struct piece *pieces;
     bool is_woken, has_all_pieces, is_dropped;
+    bool is_placeholder;
     bool has_failed; /* upload_end() tells the reason */
     uint64_t size;   /* so far */
     struct content_hash *hash;
@@ -97,7 +101,7 @@ bytes_to_come(const struct staging *self)
     const uint64_t spared =
         MAX(written, self->journal->conf->primary.is_encrypted ? 0 : self->asked.holes);
 
-    return self->asked.whole > spared ? self->asked.whole - spared : 0;
+    return self->asked.whole > spared && !self->is_placeholder ? self->asked.whole - spared : 0;
 }
 
 /*
@@ -158,7 +162,7 @@ find_demand(const struct journal *journal)
     struct demand demand = { .has_writers = false };
 
     for (const struct staging *self = journal->changes->stagings; self; self = self->hh.next) {
-        demand.written_bytes += self->size;
+        demand.written_bytes += self->is_placeholder ? 0 : self->size;
         demand.promised_bytes += promised_bytes(self);
         demand.has_writers |= self->wanted_bytes == 0;
         if (self->asked.whole > 0 || self->asked.links || self->copies)
@@ -329,7 +333,7 @@ copy_pieces(struct staging *self, struct report *report)
         if (self->asked.whole == 0 &&
             await_space(self, body_view(&self->pieces->body).length, report) != DONE)
             return RETRY;
-        add(self, &self->pieces->body, true);
+        add(self, &self->pieces->body, !self->is_placeholder);
         drop_piece(self);
         if (!self->has_all_pieces && self->size > before)
             send_credit(self, self->size - before);
@@ -402,6 +406,73 @@ write_stage(struct staging *self, struct report *report)
     return outcome == DONE ? hash_if_unchecked(self, report) : outcome;
 }
 
+/* ---- a placeholder -------------------------------------------------------------------------- */
+
+/* Return true if the primary has a real copy of this version, and no durable backup has one. */
+static bool
+has_only_copy(const struct staging *self, uint64_t backups)
+{
+    struct catalog_row row;
+
+    if (!catalog_row_get(self->journal->catalog, self->owner, &row) || row.is_placeholder ||
+        row.size != self->asked.whole || row.mtime_ns != self->asked.mtime_ns)
+        return false;
+    for (unsigned b = 0; b < self->journal->backup_count; b++)
+        if ((backups >> b & 1) && !feed_lacks(self->journal, b, &row))
+            return false;
+    return true;
+}
+
+static bool
+gets_placeholder(const struct staging *self)
+{
+    const struct conf *conf = self->journal->conf;
+    const uint64_t size = self->asked.whole;
+    uint64_t backups;
+
+    if (!self->asked.is_served || size <= PLACEHOLDER_ABOVE_BYTES ||
+        !conf_takes_placeholders(conf, conf_folder_of(conf, self->owner)) ||
+        rules_redirect_targets(conf, self->owner, size) != 0)
+        return false;
+    backups = rules_backups(conf, self->owner, size);
+    return backups != 0 && !has_only_copy(self, backups);
+}
+
+static enum outcome
+write_placeholder(struct staging *self, struct report *report)
+{
+    struct change change = self->upload.change;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    struct placeholder placeholder;
+
+    close_clone(self);
+    if (copy_pieces(self, report) != DONE || !goes_on(self))
+        return report_cancelled(report);
+    content_hash_result(self->hash, hash);
+    placeholder = placeholder_of(self->size, content_hash_view(hash));
+    change.placeholder = &placeholder;
+    change.size = change.expected = 0;
+    change.clone_fd = NULL;
+    return blocking_change(self->place, &change, "", report);
+}
+
+/* The watcher has counted on a placeholder, so only we can keep the reserve. */
+static enum outcome
+write_served(struct staging *self, struct report *report)
+{
+    if (self->is_placeholder)
+        return write_placeholder(self, report);
+    if (self->journal->conf->redirects || !space_is_short(self->journal, self->asked.whole))
+        return write_stage(self, report);
+    report_set(&self->refusal, RETRY, CAUSE_NO_SPACE,
+        "no backup gets this file, so the primary must hold it, and its disk has no space for "
+        "that");
+    *report = self->refusal;
+    return RETRY;
+}
+
+/* ---- an assembly ---------------------------------------------------------------------------- */
+
 static enum outcome
 await_assembly_space(void *staging, uint64_t bytes, struct report *report)
 {
@@ -452,7 +523,8 @@ send_staged(struct staging *self, enum outcome outcome, const struct report *rep
                 .reason = view_of(outcome == DONE ? "" : report->text),
                 .size = self->size,
                 .hash = content_hash_view(hash),
-                .head_hash = content_hash_view(self->head_hash) } },
+                .head_hash = content_hash_view(self->head_hash),
+                .is_placeholder = self->is_placeholder } },
         NULL);
 }
 
@@ -512,6 +584,8 @@ stage_job(struct fiber *fiber, void *journal, void *arg, struct report *report)
     self->place = primary_place(self->journal, fiber);
     if (self->upload.change.kind == LINK)
         outcome = blocking_change(self->place, &self->upload.change, NULL, report);
+    else if (self->asked.is_served)
+        outcome = write_served(self, report);
     else
         outcome = self->from ? assemble_stage(self, report) : write_stage(self, report);
     if (outcome != DONE)
@@ -609,6 +683,7 @@ on_stage(void *arg, struct envelope *envelope)
     if (!self->base[0] && catalog_row_get(journal->catalog, self->owner, &old))
         self->old_size = old.size;
     self->skips_hash = !self->base[0] && !self->from && path_needs_no_hash(journal, self->owner);
+    self->is_placeholder = gets_placeholder(self);
     body_move(&self->parts, envelope_body(envelope));
     HASH_ADD(hh, journal->changes->stagings, asked.request, sizeof m->request, self);
     fiber_start(&journal->changes->stage_jobs, stage_job, NULL, self);

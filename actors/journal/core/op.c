@@ -83,6 +83,7 @@ op_of_commit(const struct message_commit *m, struct body *take_body)
     op->kind = (enum change_kind) m->kind;
     op->is_tail = m->is_tail;
     op->has_grown = m->has_grown;
+    op->is_placeholder = m->is_placeholder;
     op->is_encrypted = m->is_encrypted;
     op->path = view_dup(m->path);
     op->to = dup_or_null(m->to);
@@ -129,6 +130,7 @@ op_append_promise(struct journal *self, const struct op *op, struct report *repo
             .is_encrypted = op->is_encrypted,
             .is_tail = op->is_tail,
             .has_grown = op->has_grown,
+            .is_placeholder = op->is_placeholder,
             .only_if_empty = op->only_if_empty,
             .is_directory = op->is_directory,
             .directory_version = op->directory_version,
@@ -165,6 +167,7 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     op->kind = (enum change_kind) m->kind;
     op->is_tail = m->is_tail;
     op->has_grown = m->has_grown;
+    op->is_placeholder = m->is_placeholder;
     op->is_encrypted = m->is_encrypted;
     op->path = view_dup(m->path);
     op->to = m->to.length > 0 ? view_dup(m->to) : NULL;

@@ -47,7 +47,7 @@ struct op {
     bool waits;                       /* for all targets, as in COMMIT */
     bool is_encrypted;                /* the body */
     bool is_tail;                     /* the stage has only the new bytes of an append */
-    bool has_grown;                   /* as in COMMIT */
+    bool has_grown, is_placeholder;   /* as in COMMIT */
     bool lacks_source; /* a standby renames a file that only its leader has recalled */
     struct body body;  /* of a RELEASE: the holders */
     char *attributes;  /* as in COMMIT; or NULL */

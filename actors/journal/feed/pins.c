@@ -117,7 +117,8 @@ pin_file(void *context, const struct catalog_row *row)
         offer && offer->unanswered > 0 && offer->counts && offer->bytes == 0;
     char pin[PIN_PATH_BYTES];
 
-    if (!row_is_file(row) || row->position > feed->session.pinned || !will_be_pulled)
+    if (!row_is_file(row) || row->is_placeholder || row->position > feed->session.pinned ||
+        !will_be_pulled)
         return true;
     pin_path(self->conf->backups[pinning->backup].serial, row->path, row->position, pin);
     if (blocking_change(pinning->step->place,

@@ -470,7 +470,9 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
                 .away_days = folder->conf->away_days,
                 .is_away = is_away(self, folder),
                 .includes = bytes_view(&includes),
-                .left_out_paths = view_of(is_alive ? folder->left_out_paths : "") } },
+                .left_out_paths = view_of(is_alive ? folder->left_out_paths : ""),
+                .has_no_copy = !folder->conf->has_copy,
+                .takes_placeholders = extra.takes_placeholders } },
         packed);
     bytes_free(&excludes);
     bytes_free(&includes);
@@ -586,7 +588,9 @@ pack_for_watcher(struct journal *self, struct watched_folder *folder,
     pack_folder(self, folder,
         (struct message_folder){ .baseline = bytes_view(&baseline),
             .missing = bytes_view(&missing),
-            .is_new = is_new },
+            .is_new = is_new,
+            .takes_placeholders = conf_takes_placeholders(self->conf, folder->conf) &&
+                (!folder->conf->is_external || m->machine == folder_this_machine()) },
         packed);
     bytes_free(&baseline);
     bytes_free(&missing);

@@ -18,6 +18,7 @@
 #include "backends/request.h"
 #include "base/fault/fault.h"
 #include "base/health/remedy.h"
+#include "base/mtime.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -210,6 +211,28 @@ fetch_init(struct fetch *self, struct step *step, bool wants_copy)
         self->mode = stored.entry.mode;
 }
 
+/* The row tells all that a placeholder needs. */
+static enum outcome
+write_placeholder(struct journal *self, struct step *step, const struct catalog_row *row)
+{
+    const struct placeholder placeholder = placeholder_of(row->size, content_hash_view(row->hash));
+    struct attributes attributes; /* other jobs read rows meanwhile */
+    enum outcome outcome;
+
+    attributes_fill(&attributes, attributes_ordinary(row->attributes));
+    outcome = blocking_change(step->place,
+        &(struct change){ .kind = PUT,
+            .path = step->path,
+            .seq = primary_number(self),
+            .mode = row->mode,
+            .mtime_ns = copy_mtime_ns(row->mtime_ns),
+            .attributes = attributes_view(&attributes),
+            .is_durable = true,
+            .placeholder = &placeholder },
+        "", &step->report);
+    return outcome == DONE ? step_flush(self, step) : outcome;
+}
+
 /*
  * Fetch the content, set `wrong` aside if given, write the file, and flush. A large copy may turn
  * out to be wrong at its end. The reader then takes another copy.
@@ -219,16 +242,22 @@ write_again(struct journal *self, struct step *step, bool wants_copy,
     const struct verification *wrong)
 {
     struct fetch fetch;
+    struct catalog_row row;
     enum outcome outcome;
     unsigned tries = 0;
 
+    if (catalog_row_get(self->catalog, step->path, &row) && row.is_placeholder) {
+        outcome = wrong && !wrong->entry.is_placeholder ? set_aside(self, step, wrong) : DONE;
+        catalog_row_get(self->catalog, step->path, &row);
+        return outcome == DONE ? write_placeholder(self, step, &row) : outcome;
+    }
     fetch_init(&fetch, step, wants_copy);
     DL_APPEND(self->primary->fetches, &fetch);
     prefixes_forget(&self->primary->prefixes, step->path);
     do {
         fetch.asked.offset = 0;
         outcome = fetch_next(&fetch);
-        if (outcome == DONE && wrong)
+        if (outcome == DONE && wrong && !wrong->entry.is_placeholder)
             outcome = set_aside(self, step, wrong);
         if (outcome == DONE)
             outcome = write_fetched(&fetch);
@@ -239,6 +268,19 @@ write_again(struct journal *self, struct step *step, bool wants_copy,
 }
 
 /* ---- steps ---------------------------------------------------------------------------------- */
+
+/* Return true if the row asks for a placeholder, and the primary has the right one. */
+static bool
+has_placeholder(struct step *step, const struct catalog_row *row)
+{
+    struct placeholder placeholder;
+    struct lookup stored = { .path = step->path, .placeholder = &placeholder };
+
+    return row->is_placeholder && blocking_lookup(step->place, &stored, &step->report) == DONE &&
+        stored.entry.is_placeholder && stored.entry.size == row->size &&
+        mtime_is_near(stored.entry.mtime_ns, row->mtime_ns) &&
+        view_equal(placeholder_hash(&placeholder), content_hash_view(row->hash));
+}
 
 /*
  * Verify the file against its row, as verify_copy(). CONFLICT: the file is not damaged, but a
@@ -253,6 +295,8 @@ verify_file(struct journal *self, struct step *step, struct verification *copy)
 
     catalog_row_get(self->catalog, step->path, &row);
     wanted = row_fingerprint(&row);
+    if (has_placeholder(step, &row))
+        return DONE;
     outcome = verify_copy(step->place, copy, &wanted, &step->report);
     if (!copy->hash || !fingerprint_is_known(&wanted) ||
         fingerprint_covers(&wanted, copy->entry.size, copy->entry.mtime_ns))

@@ -250,6 +250,7 @@ update_row(struct journal *self, struct catalog_row *row, const struct message_r
     if (!row->is_uncertain)
         count_hashed(self->inspection);
     row->is_uncertain = false;
+    row->is_placeholder = found->is_placeholder;
     row->mode = (uint32_t) found->mode;
     row->size = version.size;
     row->mtime_ns = version.mtime_ns;

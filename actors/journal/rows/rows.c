@@ -158,6 +158,7 @@ changed_row(struct journal *self, const struct op *op, struct attributes *attrib
             .mtime_ns = op->mtime_ns,
             .mode = op->mode,
             .attributes = attributes_view(attributes),
+            .is_placeholder = op->is_placeholder,
             .is_uncertain = !is_new && is_directory };
         memcpy(row.hash, op->hash, sizeof row.hash);
     }

@@ -76,6 +76,7 @@ decide(struct watcher *self, char *path, bool is_in_baseline)
         return NULL;
     job = job_add(&self->left_out, path);
     job->hides_files = search.has_entry;
+    serving_follow(self);
     self->report_ms = 0;
     return job;
 }
@@ -84,6 +85,7 @@ static void
 drop(struct watcher *self, struct watch_job *job)
 {
     job_drop(&self->left_out, job);
+    serving_follow(self);
     self->report_ms = 0;
 }
 

@@ -123,7 +123,7 @@ find_all(struct watcher *self)
         char *point = self->mounts.at[i].point;
 
         if (path_is_under(view_of(point), view_of(self->top)) &&
-            watch_may_read(self, point + length))
+            watch_may_read(&self->plan, point + length, true))
             take_mount(self, point, point + length);
     }
 }
@@ -167,7 +167,7 @@ renew_protection(struct watcher *self, const char *path)
         if (is_in_doubt(source) && watch_is_within(path, source->path))
             job_add(&self->protected, path);
         else if (is_in_doubt(source) && watch_is_within(source->path, path) &&
-            watch_may_read(self, source->path))
+            watch_may_read(&self->plan, source->path, true))
             job_add(&self->protected, source->path);
 }
 

@@ -367,6 +367,9 @@ take_answer(struct watcher *self, const struct folder *folder)
     follow_settings(self, folder);
     correct_free_space(self, m->free_bytes);
     self->plan.keeps_holes = m->keeps_holes;
+    if (m->has_no_copy)
+        serving_start(self);
+    self->plan.serves = m->takes_placeholders && self->serving;
     self->server_revision = m->revision;
     self->may_be_away = m->away_days > 0;
     self->has_new_baseline = false;
@@ -571,6 +574,7 @@ watcher_fini(struct watcher *self)
     struct hash_cache *hashes = &self->plan.hashes;
 
     work_close(self);
+    serving_stop(self); /* only now: an upload may have waited for a backup */
     owners_close(self);
     if (hashes->present.length > 0) {
         bytes_add(&hashes->present, bytes_view(&hashes->earlier));

@@ -24,7 +24,8 @@
  *     excluded.c   holds the files that an unconfirmed exclude would take out of the copy
  *
  * Network mounts and snapshots below the top stay out of the copy; see left_out.c. The owners and ACLs
- * of directories wait for the end of a hold; see owners.c.
+ * of directories wait for the end of a hold; see owners.c. If the folder has no second copy, serving.c
+ * reads its large files for the backups.
  *
  * watcher.c has the loop, and reports to the server between its steps, each of which is short. The
  * same thread reads the directory, so a hung disk ends the reports, and the server notices the
@@ -211,6 +212,7 @@ struct watcher {
 
     struct absences absences;
     struct owners owners;
+    struct serving *serving; /* or NULL */
 };
 
 /* watcher.c */
@@ -263,7 +265,7 @@ void watch_remove(struct watcher *, const struct copy_item *stored);
 void watch_move(struct watcher *, const struct copy_item *from, const struct copy_item *to);
 void watch_send_changes(struct watcher *);
 /* Return true if a path from outside is legal, and neither it nor a parent is left out. */
-bool watch_may_read(struct watcher *, const char *path);
+bool watch_may_read(struct copy_plan *, const char *path, bool is_directory);
 /* Queue a path where the copy may lose whatever the folder lacks, even on a pool. */
 void work_add_cleared(struct watcher *, const char *path, enum priority);
 void work_send_missing(struct watcher *);
@@ -349,6 +351,11 @@ void owners_follow_move(struct watcher *, const struct copy_item *from,
     const char *to);                    /* or NULL */
 uint64_t owners_step(struct watcher *); /* returns the next due time */
 void owners_close(struct watcher *);
+
+/* serving.c */
+void serving_start(struct watcher *);  /* unless it has started */
+void serving_follow(struct watcher *); /* call when `left_out` has changed */
+void serving_stop(struct watcher *);
 
 /* absences.c */
 void absences_add(struct watcher *, const struct copy_item *stored);

@@ -44,17 +44,18 @@ watch_reaches(const struct watcher *self, const char *path)
 }
 
 bool
-watch_may_read(struct watcher *self, const char *path)
+watch_may_read(struct copy_plan *plan, const char *path, bool is_directory)
 {
     char *absolute = memory_print("/%s", path), *above = absolute + 1;
     bool may_read = !path_flaw(view_of(absolute)) &&
-        !patterns_exclude(self->plan.excludes, path, true) && !left_out_covers(self, path);
+        !patterns_exclude(plan->excludes, path, is_directory) &&
+        !plan->is_left_out(plan->context, path);
 
     for (char *slash = strrchr(above, '/'); slash && may_read; slash = strrchr(above, '/')) {
         struct copy_item parent = { .path = above };
 
         *slash = '\0';
-        may_read = !copy_stat_local(&self->plan, &parent) || !copy_ignores(&self->plan, &parent);
+        may_read = !copy_stat_local(plan, &parent) || !copy_ignores(plan, &parent);
     }
     free(absolute);
     return may_read;
@@ -77,7 +78,7 @@ work_send_missing(struct watcher *self)
     for (; self->missing; job_drop(&self->missing, self->missing)) {
         const char *path = self->missing->path;
 
-        if (watch_may_read(self, path) && !job_find(self->failed, path) &&
+        if (watch_may_read(&self->plan, path, false) && !job_find(self->failed, path) &&
             !protection_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
             !S_ISDIR(found.st_mode))
             job_add(&self->paths[BACKGROUND], path)->is_missing = true;
@@ -232,6 +233,7 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
             .is_protected = protection_covers(self, path),
             .free_bytes = self->plan.free_bytes,
             .keeps_holes = self->plan.keeps_holes,
+            .serves = self->plan.serves,
             .usual = self->plan.usual,
             .is_missing = job->is_missing,
             .is_cancelled = &lane->is_cancelled } };

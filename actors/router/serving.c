@@ -1,0 +1,215 @@
+/*
+ * serving - passes the reader's questions for a folder's files to its watcher, and the bytes back.
+ *
+ *     the reader ──READ_FOLDER──▶ router ──PAGE with a FETCH──▶ the watcher
+ *                ◀─FOLDER_BYTES──        ◀──the next SERVE────
+ *
+ * The server never connects to a watcher, and the watcher listens nowhere. It keeps a few connections,
+ * each with one SERVE that waits here until there is a question. The next SERVE brings the answer.
+ *
+ * Any client can claim to be a watcher, so the bytes prove nothing until their hash is checked.
+ */
+
+#include "actors/router/router_internal.h"
+
+#include "base/clock.h"
+#include "base/memory.h"
+#include "base/names/path.h"
+#include "transport/folder.h"
+
+#include <utlist.h>
+
+struct question {
+    struct question *prev, *next;
+    struct message_fetch fetch;
+    uint64_t asked_ms;
+    char path[];
+};
+
+static void
+send_bytes(struct router *self, struct message_folder_bytes m, struct body *take_body)
+{
+    host_post(self->host, "reader", &(struct message){ .tag = FOLDER_BYTES, .folder_bytes = m },
+        take_body);
+}
+
+static void
+fail(struct router *self, uint64_t ticket, const char *reason)
+{
+    send_bytes(self,
+        (struct message_folder_bytes){ ticket, RETRY, CAUSE_NETWORK, .reason = view_of(reason) },
+        NULL);
+}
+
+static bool
+serves(const struct session *session, const char *path)
+{
+    return session->serving.top && path_is_under(view_of(path), view_of(session->serving.top));
+}
+
+/* Answer a SERVE with the question, or with NULL with none. */
+static void
+ask(struct request *r, struct question *take_question)
+{
+    struct serving *serving = &r->session->serving;
+    struct bytes packed = { NULL, 0, 0 };
+    struct body body;
+
+    serving->ticket = take_question ? take_question->fetch.ticket : 0;
+    serving->asked_ms = clock_ms();
+    if (take_question) {
+        take_question->fetch.path = view_of(take_question->path + strlen(serving->top) + 1);
+        message_append(&(struct message){ .tag = FETCH, .fetch = take_question->fetch }, &packed);
+    }
+    body_take(&body, &packed);
+    request_end(r,
+        &(struct message){ .tag = PAGE, .page = { r->id, .count = take_question != NULL } }, &body);
+    free(take_question);
+}
+
+static struct request *
+waiting_request(const struct session *session)
+{
+    for (struct request *r = session->requests; r; r = r->hh_client.next)
+        if (r->tag == SERVE)
+            return r;
+    return NULL;
+}
+
+/* What the watcher of a path can do with another question. */
+struct prospect {
+    struct request *idle; /* or NULL */
+    bool is_connected, is_working;
+};
+
+static struct prospect
+find_watcher(struct router *self, const char *path)
+{
+    struct prospect prospect = { .idle = NULL };
+    struct session *session, *next;
+
+    DL_FOREACH_SAFE2(self->serving, session, next, serving.next)
+    {
+        if (!serves(session, path) || session_end_if_gone(self, session))
+            continue;
+        prospect.idle = waiting_request(session);
+        if (prospect.idle)
+            break;
+        prospect.is_connected = true;
+        prospect.is_working |= clock_ms() - session->serving.asked_ms < FOLDER_FETCH_MS;
+    }
+    return prospect;
+}
+
+/* Once all connections hang, we fail at once, so that the backups' jobs are free for other paths. */
+void
+on_read_folder(void *arg, struct envelope *envelope)
+{
+    const struct message_read_folder *m = &envelope_message(envelope)->read_folder;
+    struct question *question = memory_new(sizeof *question + m->path.length + 1);
+    struct router *self = arg;
+    struct prospect prospect;
+
+    *question = (struct question){ .asked_ms = clock_ms(),
+        .fetch = { m->ticket, .size = m->size, .mtime_ns = m->mtime_ns, .offset = m->offset,
+            .length = m->length } };
+    memcpy(question->path, m->path.at, m->path.length);
+    prospect = find_watcher(self, question->path);
+    if (prospect.idle) {
+        ask(prospect.idle, question);
+    } else if (prospect.is_working) {
+        DL_APPEND(self->questions, question);
+    } else {
+        fail(self, m->ticket,
+            prospect.is_connected ? "the folder does not answer" : "its watcher is not running");
+        free(question);
+    }
+}
+
+static void
+drop_question(struct router *self, struct question *question)
+{
+    DL_DELETE(self->questions, question);
+    free(question);
+}
+
+/* The reader has given up on a question that has waited too long. */
+static struct question *
+take_question(struct router *self, const struct session *session)
+{
+    struct question *question, *next;
+
+    DL_FOREACH_SAFE(self->questions, question, next)
+    {
+        if (clock_ms() - question->asked_ms >= FOLDER_FETCH_MS) {
+            drop_question(self, question);
+        } else if (serves(session, question->path)) {
+            DL_DELETE(self->questions, question);
+            return question;
+        }
+    }
+    return NULL;
+}
+
+/* False: the request is refused and answered. */
+static bool
+begin_serving(struct request *r)
+{
+    const struct conf_folder *folder = conf_folder_of(r->router->conf, r->path);
+    struct session *session = r->session;
+    struct report report;
+
+    if (!session->is_watcher || !folder || strcmp(folder->target, r->path) != 0 ||
+        (session->serving.top && strcmp(session->serving.top, r->path) != 0)) {
+        report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "only the watcher of a folder serves its files, and on each connection only one "
+            "folder's");
+        request_answer(r, REFUSED, &report);
+        return false;
+    }
+    if (!session->serving.top) {
+        session->serving.top = view_dup(view_of(r->path));
+        DL_APPEND2(r->router->serving, session, serving.prev, serving.next);
+    }
+    return true;
+}
+
+void
+on_serve(void *arg, struct envelope *envelope)
+{
+    const struct message_serve *m = &envelope_message(envelope)->serve;
+    struct request *r = request_new(arg, envelope, m->id);
+    struct question *question;
+
+    if (!r || !request_paths(r, m->uri, view_of("")) || !begin_serving(r))
+        return;
+    if (m->ticket != 0 && m->ticket == r->session->serving.ticket)
+        send_bytes(arg,
+            (struct message_folder_bytes){ m->ticket, m->outcome, m->cause,
+                .reason = { m->reason.at,
+                    m->reason.length < REPORT_TEXT_BYTES ? m->reason.length : 0 } },
+            envelope_body(envelope));
+    r->session->serving.ticket = 0;
+    question = take_question(arg, r->session);
+    if (question)
+        ask(r, question);
+}
+
+void
+serving_end(struct router *self, struct session *session)
+{
+    struct request *waiting = waiting_request(session);
+
+    if (!session->serving.top)
+        return;
+    if (waiting)
+        request_free(waiting);
+    if (session->serving.ticket != 0)
+        fail(self, session->serving.ticket, "its watcher has stopped");
+    DL_DELETE2(self->serving, session, serving.prev, serving.next);
+    free(session->serving.top);
+    while (!self->serving && self->questions) {
+        fail(self, self->questions->fetch.ticket, "its watcher has stopped");
+        drop_question(self, self->questions);
+    }
+}
