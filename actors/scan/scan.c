@@ -258,16 +258,18 @@ read_header(struct comparison *self)
     return NO_DIFFERENCE;
 }
 
-/* A placeholder is right only where the row says so. Anywhere else, the content is lost. */
+/*
+ * A placeholder is right only where the row asks for that very one. No program edits a placeholder,
+ * so any other one is damage, and nothing to adopt.
+ */
 static enum finding_kind
-classify_placeholder(const struct comparison *self)
+classify_placeholder(const struct comparison *self, enum finding_kind of_entry)
 {
     const struct expected *expected = &self->expected;
 
-    return expected->kind == EXPECT_FILE && fingerprint_is_known(&expected->content) &&
-            !expected->is_placeholder
-        ? FINDING_DAMAGED
-        : NO_DIFFERENCE;
+    if (expected->kind != EXPECT_FILE || !fingerprint_is_known(&expected->content))
+        return of_entry;
+    return expected->is_placeholder && of_entry == NO_DIFFERENCE ? NO_DIFFERENCE : FINDING_DAMAGED;
 }
 
 static bool
@@ -317,7 +319,7 @@ classify(struct comparison *self)
         kind = classify_entry(self);
     }
     if (self->entry.is_placeholder)
-        return kind != NO_DIFFERENCE ? kind : classify_placeholder(self);
+        return classify_placeholder(self, kind);
     unread = order->keys && !self->entry.is_directory && self->entry.size > 0 ? read_header(self)
                                                                               : NO_DIFFERENCE;
     if (kind != NO_DIFFERENCE)

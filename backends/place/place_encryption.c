@@ -57,7 +57,8 @@ static bool
 shows_encryption(const struct walk *walk)
 {
     const struct view path = view_of(walk->path);
-    const bool has_content = !walk->entry.is_directory && walk->entry.size > 0;
+    const bool has_content =
+        !walk->entry.is_directory && !walk->entry.is_placeholder && walk->entry.size > 0;
     const bool is_openviking_state = path_is_under(path, view_of("/queue")) ||
         path_is_under(path, view_of("/serverinfo")) || path_is_under(path, view_of("/_system"));
 

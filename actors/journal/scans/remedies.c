@@ -38,8 +38,10 @@ static enum outcome
 step_adopt(struct journal *self, struct step *step)
 {
     struct reading reading = { .path = step->path, .into = &(char){ 0 }, .length = 1 };
-    const enum outcome outcome = blocking_read(step->place, &reading, &step->report);
+    enum outcome outcome = blocking_read(step->place, &reading, &step->report);
 
+    if (reading.entry.is_placeholder && reading.entry.size > 0)
+        outcome = DONE; /* it tells its hash */
     if (outcome != DONE) {
         LOG(WARN, "not_adopted", "path=%s reason=%s", log_quote(step->path),
             log_quote(step->report.text));

@@ -29,7 +29,7 @@
 
 enum { SYSTEM_FILE_BYTES_MAX = 64 << 20 };
 
-enum flaw { NO_FLAW, SEGMENTS, RETIRED_KEY, OTHER_FORM, NO_KEY, NOT_UTF8, FLAWS };
+enum flaw { NO_FLAW, SEGMENTS, RETIRED_KEY, OTHER_FORM, NO_KEY, NOT_UTF8, PLACEHOLDER, FLAWS };
 
 static const struct {
     const char *text, *remedy;
@@ -43,6 +43,8 @@ static const struct {
         "put the key back, or replace or remove the file" },
     [NOT_UTF8] = { "has a name that is not UTF-8",
         "start knarr, and rename it with `" CMD "knarr mv" CMD_END "`" },
+    [PLACEHOLDER] = { "is only a placeholder",
+        "start knarr, add its folder again with --copy, and run `" CMD "knarr wait" CMD_END "`" },
 };
 
 struct search {
@@ -150,6 +152,8 @@ on_listed(void *context, const char *name, const struct entry *entry)
             count(self, path, NOT_UTF8);
         if (entry->is_directory)
             search_in(self, path);
+        else if (entry->is_placeholder)
+            count(self, path, PLACEHOLDER);
         else if (!is_at_root) /* such a file belongs to no account */
             count(self, path, flaw_of_file(self, path, name));
     }
