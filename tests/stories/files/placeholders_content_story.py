@@ -143,7 +143,8 @@ def test_a_placeholder_without_a_row_can_be_adopted(site):
     has(site.knarr("verify", code=1), "stray")
     site.run("verify", "--adopt")
     has(site.knarr("stat", "viking://resources/stray"), "5000000")
-    assert not os.path.exists(site.path("b1/default/resources/stray"))
+    site.in_sync()  # the backup finds the content by its hash
+    assert content_of(site.path("b1/default/resources/stray")) == PHOTOS["film.mp4"]
 
 
 def test_openviking_gets_no_workspace_with_placeholders(site):
