@@ -242,8 +242,8 @@ void catalog_row_delete(struct catalog *, const char *path); /* without a tombst
 typedef bool catalog_follow(void *context, const struct catalog_row *);
 void catalog_rows_after(struct catalog *, uint64_t position, catalog_follow *each, void *context);
 /*
- * Like catalog_rows_after(), but faster, because the rows have only path, position, seq, kind, size
- * and mtime_ns.
+ * Like catalog_rows_after(), but faster, because the rows have only path, position, seq, kind, size,
+ * mtime_ns and is_placeholder.
  */
 void catalog_brief_rows_after(struct catalog *, uint64_t position, catalog_follow *each,
     void *context);

@@ -34,7 +34,7 @@ enum { FLAG_APPEND = 1, FLAG_PLACEHOLDER = 2 };
 #define SHOWN                                                                             \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
     "attributes, " PLACEHOLDER_BIT
-#define BRIEF "SELECT path, position, seq, kind, size, mtime_ns FROM file"
+#define BRIEF "SELECT path, position, seq, kind, size, mtime_ns, " PLACEHOLDER_BIT " FROM file"
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(file.path, ?6) AS BLOB)"

@@ -366,7 +366,8 @@ visit_brief_rows(struct catalog *self, sqlite3_stmt *statement, uint64_t positio
             .seq = catalog_column_number(statement, 2),
             .kind = (enum change_kind) catalog_column_number(statement, 3),
             .size = catalog_column_number(statement, 4),
-            .mtime_ns = catalog_column_number(statement, 5) };
+            .mtime_ns = catalog_column_number(statement, 5),
+            .is_placeholder = catalog_column_number(statement, 6) };
     }
     catalog_end_or_break(self, statement);
 }

@@ -72,11 +72,17 @@ struct catalog_row;
 struct marker;
 struct journal_backup;
 
+/* What only a running server knows about the places that could supply a file. */
+struct journal_sources {
+    uint64_t absent;         /* the current backups that are down or paused */
+    uint64_t intact_folders; /* the current folders that have all their files, and serve them */
+};
+
 /*
  * Describes the backups of `conf->next` for a reload, or refuses the reload. Runs in the journal's
- * thread, and may commit the catalog. `absent`: the current backups that are down or paused.
+ * thread, and may commit the catalog.
  */
-typedef enum outcome journal_describe(void *context, struct catalog *, uint64_t absent,
+typedef enum outcome journal_describe(void *context, struct catalog *, struct journal_sources,
     struct journal_backup *, struct report *);
 
 struct journal_args {

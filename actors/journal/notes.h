@@ -20,6 +20,7 @@
 
 struct catalog;
 struct catalog_backup;
+struct catalog_row;
 struct marker;
 
 /* ---- what the last run has left ------------------------------------------------------------------ */
@@ -29,6 +30,15 @@ bool journal_has_stopped_cleanly(struct catalog *);
 /* The catalog has every change up to this one. A standby's may lack later ones. */
 uint64_t journal_complete_seq(struct catalog *);
 uint64_t journal_cursor(struct catalog *, const char *backup); /* 0 for an unknown backup */
+/* How far a backup had come at the last checkpoint. */
+struct backup_progress {
+    uint32_t id;
+    uint64_t cursor, older_seq; /* as in struct place_record */
+    bool is_unused;             /* it has never had a disk or a bucket */
+};
+struct backup_progress journal_progress(struct catalog *, const char *backup);
+bool journal_has_applied(struct catalog *, const struct backup_progress *,
+    const struct catalog_row *);
 uint64_t journal_count_pending(struct catalog *, uint32_t backup_id);
 /* Return true if only the backups may have the right bytes of some files (rows/unverified.h). */
 bool journal_is_unverified(struct catalog *);

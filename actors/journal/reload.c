@@ -230,15 +230,18 @@ send_to_all(struct journal *self, const unsigned actors[])
     self->reload->is_router_behind = true;
 }
 
-static uint64_t
-absent_backups(struct journal *self)
+static struct journal_sources
+find_sources(struct journal *self)
 {
-    uint64_t absent = 0;
+    struct journal_sources sources = { 0, 0 };
 
     for (unsigned b = 0; b < self->backup_count; b++)
         if (feed_down_reason(self, b) || limits_is_paused(self, b))
-            absent |= UINT64_C(1) << b;
-    return absent;
+            sources.absent |= UINT64_C(1) << b;
+    for (size_t i = 0; i < self->conf->folder_count; i++)
+        if (folder_has_all_files(self, self->conf->folders[i].target))
+            sources.intact_folders |= UINT64_C(1) << i;
+    return sources;
 }
 
 void
@@ -253,7 +256,7 @@ reload_committed(struct journal *self)
     assert(!self->is_checkpointing && self->checkpoint_seq == self->pending_seq);
     self->reload->is_asked = false;
     backups = memory_new(sizeof self->backups);
-    if (self->reload->describe(self->reload->context, self->catalog, absent_backups(self), backups,
+    if (self->reload->describe(self->reload->context, self->catalog, find_sources(self), backups,
             &report) == DONE) {
         change(self, backups, actors);
         send_to_all(self, actors);

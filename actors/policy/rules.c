@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/path.h"
+#include "base/placeholder.h"
 #include "conf/policy.h"
 
 #include <stdlib.h>
@@ -97,6 +98,13 @@ rules_backups(const struct conf *conf, const char *path, uint64_t size)
 {
     return rules_targets(conf, conf_durable_receivers(conf),
         &(struct subject){ .kind = PUT, .path = path, .size = size });
+}
+
+bool
+rules_allow_placeholder(const struct conf *conf, const char *path, uint64_t size)
+{
+    return size > PLACEHOLDER_ABOVE_BYTES && rules_backups(conf, path, size) != 0 &&
+        rules_redirect_targets(conf, path, size) == 0;
 }
 
 uint64_t

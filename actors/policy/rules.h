@@ -46,6 +46,9 @@ uint64_t rules_sole_acknowledgers(const struct conf *, uint64_t backups);
 /* Return the durable backups that get a file. 0: the file has no backup. */
 uint64_t rules_backups(const struct conf *, const char *path, uint64_t size);
 
+/* Return true if a folder without a second copy needs only a placeholder of a file on the primary. */
+bool rules_allow_placeholder(const struct conf *, const char *path, uint64_t size);
+
 /* Return the facts that follow from the configuration alone. The result points to `backups`. */
 struct health_facts rules_health_facts(const struct conf *,
     struct backup_facts backups[BACKUPS_MAX]);

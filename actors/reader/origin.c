@@ -137,10 +137,13 @@ rank_of(const struct job *job, uint64_t serial)
 static size_t
 order_backups(const struct job *job, struct view serials, uint64_t backups[BACKUPS_MAX])
 {
-    const size_t count = serials.length / sizeof *backups;
+    size_t count = 0;
 
-    assert(count <= BACKUPS_MAX);
-    memcpy(backups, serials.at, serials.length);
+    assert(serials.length <= BACKUPS_MAX * sizeof *backups);
+    for (size_t at = 0; at < serials.length; at += sizeof *backups) {
+        memcpy(&backups[count], serials.at + at, sizeof *backups);
+        count += !job->file.entry.is_placeholder || placeholder_may_ask(job, backups[count]);
+    }
     for (size_t i = 1; i < count; i++) {
         const uint64_t serial = backups[i];
         size_t at = i;
@@ -196,6 +199,9 @@ ask_backups(struct job *job, struct envelope *located, struct report *why)
         struct envelope *answer = ask_backup(job, backups[i], located,
             i + 1 < count ? timeout_before(job, backups[i], backups[i + 1]) : LAST_TIMEOUT_MS);
 
+        if (job->file.entry.is_placeholder)
+            placeholder_note_failure(job, backups[i],
+                answer ? envelope_message(answer)->backup_response.cause : CAUSE_TIMEOUT);
         if (answer) {
             outcome = take_answer(job, answer, why);
             envelope_close(&answer);

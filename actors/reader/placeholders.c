@@ -6,12 +6,17 @@
  */
 #include "actors/reader/source_internal.h"
 
+#include "actors/policy/rules.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
+#include "base/names/shell.h"
+#include "base/names/uri.h"
 #include "transport/folder.h"
 
 #include <sys/param.h>
+
+/* ---- from the folder ------------------------------------------------------------------------- */
 
 static enum outcome
 take_bytes(struct job *job, struct envelope *answer, struct report *why)
@@ -48,21 +53,116 @@ ask_watcher(struct job *job, struct report *why)
     return outcome;
 }
 
+/* ---- from the backups ------------------------------------------------------------------------ */
+
+/* Return the backup if the rules send the job's file there; else NULL. */
+static const struct conf_backend *
+find_keeper(const struct job *job, uint64_t serial)
+{
+    const struct conf *conf = job_conf(job);
+    const unsigned b = conf_index_of(conf, serial);
+    const uint64_t keepers = rules_backups(conf, job->reading->path, job->file.entry.size);
+
+    return b < conf->backup_count && (keepers >> b & 1) ? &conf->backups[b] : NULL;
+}
+
+/* Two backups that both exclude a file must not each drop it because the other one has it. */
+bool
+placeholder_may_ask(const struct job *job, uint64_t serial)
+{
+    return job->options->placeholders != PLACEHOLDERS_FROM_OTHERS ||
+        (serial != job->options->asker && find_keeper(job, serial));
+}
+
+/* The journal ignores a bad copy whose row is still pending. */
+void
+placeholder_note_failure(struct job *job, uint64_t serial, enum cause cause)
+{
+    const struct conf_backend *backup = find_keeper(job, serial);
+
+    if (!backup || cause == CAUSE_NONE)
+        return;
+    if (cause == CAUSE_DAMAGED || cause == CAUSE_CONFLICT || cause_is_absent(cause)) {
+        host_post(job->all->host, "journal",
+            &(struct message){ .tag = BAD_COPY,
+                .bad_copy = { serial, view_of(job->reading->path), cause } },
+            NULL);
+        return;
+    }
+    job->unheard = backup;
+    job->unheard_cause = cause;
+}
+
+static enum outcome
+read_for_client(struct job *job)
+{
+    const struct excerpt name = path_excerpt(job->reading->path);
+    const enum outcome outcome = origin_read_backups(job,
+        report_set(job->report, RETRY, CAUSE_BUSY,
+            "the primary keeps no copy of %s, and no backup has a good one yet. Take it from its "
+            "folder, or see " CMD "knarr status" CMD_END,
+            name.text));
+
+    if (outcome == DONE || job->report->cause != CAUSE_BUSY || !job->unheard)
+        return outcome;
+    if (job->unheard_cause == CAUSE_ARCHIVED)
+        return report_set(job->report, REFUSED, CAUSE_ARCHIVED,
+            "the primary keeps no copy of %s, and backup '%s' has archived it", name.text,
+            job->unheard->name);
+    return report_set(job->report, RETRY, CAUSE_NETWORK,
+        "the primary keeps no copy of %s, and backup '%s' is not connected, or cannot read it. "
+        "Take "
+        "it from its folder, or see " CMD "knarr status" CMD_END,
+        name.text, job->unheard->name);
+}
+
+/* ---- for a backup ---------------------------------------------------------------------------- */
+
+/* A backup takes a RETRY without a cause for no failure: its row waits (backup/progress/retries.c). */
+static enum outcome
+report_no_source(struct job *job, const struct report *folder)
+{
+    const bool will_pass = folder->cause == CAUSE_CONFLICT || folder->cause == CAUSE_NETWORK;
+
+    return report_set(job->report, RETRY, will_pass ? CAUSE_NONE : CAUSE_NETWORK,
+        "%s waits for its watched folder: %s", path_excerpt(job->reading->path).text, folder->text);
+}
+
+static enum outcome
+report_no_folder(struct job *job)
+{
+    char uri[URI_BYTES_MAX + 1];
+
+    return report_set(job->report, REFUSED, CAUSE_NETWORK,
+        "neither the primary nor a connected backup has this file. " ADVICE
+        "Connect a backup that has it, or add its folder again. To give it up: " CMD
+        "knarr rm %s" CMD_END,
+        shell_word(path_to_uri_or_path(job->reading->path, uri)).text);
+}
+
 static enum outcome
 read_for_backup(struct job *job)
 {
-    const char *path = job->reading->path;
     struct report why;
-    enum outcome outcome = ask_watcher(job, &why);
+    enum outcome outcome;
 
-    while (outcome != DONE && why.cause == CAUSE_NETWORK && !fiber_is_cancelled(job->fiber) &&
-        origin_await_opening(job))
+    if (!conf_folder_of(job_conf(job), job->reading->path))
+        return origin_read_backups(job, report_no_folder(job));
+    do
         outcome = ask_watcher(job, &why);
-    if (outcome == DONE)
-        return DONE;
+    while (outcome != DONE && why.cause == CAUSE_NETWORK && !fiber_is_cancelled(job->fiber) &&
+        origin_await_opening(job));
+    return outcome == DONE ? DONE : origin_read_backups(job, report_no_source(job, &why));
+}
+
+/* The folder does not count: it may change at any time, and nothing keeps its old bytes. */
+static enum outcome
+read_for_eviction(struct job *job)
+{
     return origin_read_backups(job,
-        report_set(job->report, RETRY, why.cause == CAUSE_CONFLICT ? CAUSE_BUSY : CAUSE_NETWORK,
-            "%s is only in its watched folder, and %s", path_excerpt(path).text, why.text));
+        report_set(job->report, RETRY, CAUSE_NONE,
+            "the excluded file %s stays until the primary or another backup has a copy",
+            path_excerpt(job->reading->path).text));
 }
 
 enum outcome
@@ -70,24 +170,18 @@ placeholder_read(struct job *job)
 {
     struct reading *reading = job->reading;
     const bool shows_damage = reading->shows_damage;
-    enum outcome outcome;
+    enum outcome outcome = DONE;
 
     reading->entry = job->file.entry;
     reading->got = reading->stored_size = 0;
-    if (job->options->placeholders == PLACEHOLDERS_FAIL)
-        return report_set(job->report, RETRY, CAUSE_BUSY,
-            "the primary has only a placeholder of %s", path_excerpt(reading->path).text);
     if (reading->length == 0 || reading->offset >= reading->entry.size)
         return DONE;
     reading->shows_damage = false; /* or the backup's copy would go unchecked */
-    outcome = job->options->placeholders == PLACEHOLDERS_FROM_FOLDER
-        ? read_for_backup(job)
-        : origin_read_backups(job,
-              report_set(job->report, RETRY, CAUSE_BUSY,
-                  "the primary keeps no copy of %s, and no connected backup has it yet. Take it "
-                  "from "
-                  "its watched folder, or see " CMD "knarr status" CMD_END,
-                  path_excerpt(reading->path).text));
+    switch (job->options->placeholders) {
+    case PLACEHOLDERS_FROM_BACKUPS: outcome = read_for_client(job); break;
+    case PLACEHOLDERS_FROM_FOLDER: outcome = read_for_backup(job); break;
+    case PLACEHOLDERS_FROM_OTHERS: outcome = read_for_eviction(job); break;
+    }
     reading->shows_damage = shows_damage;
     return outcome;
 }

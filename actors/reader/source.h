@@ -58,12 +58,13 @@ enum source_choice {
 enum placeholder_source {
     PLACEHOLDERS_FROM_BACKUPS,
     PLACEHOLDERS_FROM_FOLDER, /* or else from the backups; the caller must check the hash */
-    PLACEHOLDERS_FAIL,        /* the caller asks about the primary's own copy */
+    PLACEHOLDERS_FROM_OTHERS, /* from a backup that will keep it, so that `asker` may drop its copy */
 };
 
 struct source_options {
     enum source_choice choice;
     enum placeholder_source placeholders;
+    uint64_t asker;             /* the serial number of a backup */
     bool asks_backups;          /* the backups that serve reads come before the origin */
     uint64_t version;           /* as in READ; such a backup with another version does not answer */
     uint64_t stale_ms, min_seq; /* as in ROUTE */

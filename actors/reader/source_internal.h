@@ -27,6 +27,7 @@ struct job {
     struct envelope *routed;            /* or NULL */
     const struct conf_backend *unheard; /* did not answer, and may have files of its own */
     bool repairs, is_edited;            /* as in LOCATE */
+    enum cause unheard_cause;           /* placeholders.c */
     bool begins_again;
 };
 
@@ -47,7 +48,11 @@ bool origin_await_opening(struct job *); /* wait a moment, if some place may not
  * For a released file, `failure` is DONE.
  */
 enum outcome origin_read_backups(struct job *, enum outcome failure);
-enum outcome placeholder_read(struct job *);
 void origin_ask_for_repair(const struct job *); /* the primary's file has another hash */
+
+enum outcome placeholder_read(struct job *);
+/* For origin.c, if the job's file is a placeholder. A backup that has not answered has TIMEOUT. */
+bool placeholder_may_ask(const struct job *, uint64_t serial);
+void placeholder_note_failure(struct job *, uint64_t serial, enum cause);
 
 #endif

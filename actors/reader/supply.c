@@ -137,8 +137,9 @@ read_in_turn(struct supply *self, struct reading *reading, struct report *report
     fiber_wait(self->fiber, &self->may_read);
     outcome = source_read(all->sources, self->fiber,
         &(struct source_options){ .choice = READ_STORED,
-            .placeholders =
-                self->kind == PULL_VERIFICATION ? PLACEHOLDERS_FAIL : PLACEHOLDERS_FROM_FOLDER },
+            .placeholders = self->kind == PULL_VERIFICATION ? PLACEHOLDERS_FROM_OTHERS
+                                                            : PLACEHOLDERS_FROM_FOLDER,
+            .asker = self->key.backup },
         reading, NULL, report);
     next = fiber_is_cancelled(self->fiber) ? NULL : all->waiting; /* all jobs end together */
     all->reads -= !next;

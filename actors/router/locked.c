@@ -54,6 +54,22 @@ fail_if_emptied(struct request *r, const struct entry *old)
     return true;
 }
 
+/* Fail the request, and return true, if it would build on a file that the primary does not have. */
+static bool
+fail_if_placeholder(struct request *r, const struct entry *old)
+{
+    struct report report;
+
+    if (!old->is_placeholder)
+        return false;
+    report_set(&report, REFUSED, CAUSE_INVALID_OPERATION,
+        "The primary keeps no copy of this file, so it cannot change a part of it. Write the whole "
+        "file: %.400s",
+        r->uri);
+    request_answer(r, REFUSED, &report);
+    return true;
+}
+
 /* Like verify_first(), for a file that nobody may have read since a promotion. */
 static bool
 verify_promoted_first(struct request *r)
@@ -126,8 +142,7 @@ static bool
 appends_in_place(struct request *r, uint64_t head)
 {
     const struct router *self = r->router;
-    const bool extends_large_file =
-        head == r->locked.old.size && !is_small(r, head) && !r->locked.old.is_placeholder;
+    const bool extends_large_file = head == r->locked.old.size && !is_small(r, head);
     const bool is_plain_tail = r->change.size > 0 && r->change.size <= TAIL_BYTES_MAX &&
         r->change.mode == r->locked.old.mode;
     const bool is_replayable = !self->conf->redirects && !self->has_recalled;
@@ -227,7 +242,7 @@ replace_attributes(struct request *r)
 {
     if (recall(r) || verify_promoted_first(r) || fail_if_emptied(r, &r->locked.old))
         return;
-    if (is_small(r, r->locked.old.size))
+    if (is_small(r, r->locked.old.size) && !r->locked.old.is_placeholder)
         commit_rebuilt(r, PUT, 0, r->locked.old.size);
     else if (r->recall.was_recalled || r->step.file.is_redirected)
         upload_begin(r, r->path, r->locked.old.size, 0, false);
@@ -275,7 +290,8 @@ granted_write(struct request *r)
     }
     r->locked.old = old;
     if ((r->change.how == APPEND || r->change.how == AT_OFFSET) &&
-        (recall(r) || verify_before_append(r) || fail_if_emptied(r, &old)))
+        (fail_if_placeholder(r, &old) || recall(r) || verify_before_append(r) ||
+            fail_if_emptied(r, &old)))
         return;
     if (r->change.how == AT_OFFSET && r->change.offset != old.size && verify_unchecked_first(r))
         return;
@@ -314,7 +330,8 @@ granted_truncate(struct request *r)
         answer_too_large(r, r->change.size);
         return;
     }
-    if (r->change.size > 0 && (recall(r) || fail_if_emptied(r, &old)))
+    if (r->change.size > 0 &&
+        (fail_if_placeholder(r, &old) || recall(r) || fail_if_emptied(r, &old)))
         return;
     r->locked.old = old;
     r->change.mode = old.mode;

@@ -494,7 +494,7 @@ explain(struct request *r)
                 .size = r->lookup.size == SIZE_UNKNOWN ? entry.size : r->lookup.size,
                 .exists = outcome == DONE,
                 .is_directory = entry.is_directory,
-                .is_released = r->step.file.content_id != 0,
+                .is_released = r->step.file.content_id != 0 || entry.is_placeholder,
                 .readers = bytes_view(&readers) } },
         NULL);
     bytes_free(&readers);

@@ -120,16 +120,17 @@ describe_backups(const struct server *s, const struct conf *conf, struct journal
  * thread. The supervisor leaves these fields alone until RECONFIGURED.
  */
 static enum outcome
-describe_next(void *context, struct catalog *catalog, uint64_t absent,
+describe_next(void *context, struct catalog *catalog, struct journal_sources sources,
     struct journal_backup *backups, struct report *report)
 {
     struct server *s = context;
     const char *lost = s->accepted.is_removal ? s->accepted.name : "";
 
-    if (places_check_removed(s->conf, s->conf->next, lost, absent, catalog, report) != DONE)
+    if (places_check_removed(s->conf, s->conf->next, lost, sources, catalog, report) != DONE)
         return REFUSED;
     if (s->keeps_coverage && places_check_coverage(s->conf, s->conf->next, catalog, report) != DONE)
         return REFUSED;
+    s->accepted.intact_folders = folders_that_stay(s->conf, s->conf->next, sources.intact_folders);
     if (s->accepted.name[0] && !*lost &&
         acceptance_commit(&s->accepted, s->conf->next, &s->places, catalog, report) != DONE)
         return REFUSED;

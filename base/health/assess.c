@@ -687,6 +687,11 @@ assess_folder(const struct folder_facts *folder, struct health *health)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
             "no backup keeps versions of %s%s", is_all ? "its files" : "files such as ",
             is_all ? "" : files);
+    if (folder->only_copies.count > 0)
+        add_for_folder(health, folder, HEALTH_FOLDER_ONLY_COPY, NULL,
+            "%" PRIu64 " large %s only in the folder so far%s %.1000s", folder->only_copies.count,
+            folder->only_copies.count == 1 ? "file is" : "files are",
+            folder->only_copies.count == 1 ? ":" : ", such as", folder->only_copies.example);
 }
 
 static void

@@ -110,6 +110,7 @@ struct folder_facts {
     bool has_vanished_since;  /* the folder was in sync after that loss, and now lacks files */
     uint64_t earlier_loss_ns; /* the time that then undoes an earlier removal; or 0 */
     bool may_be_work;         /* the loss at `before_loss_ns`; a later one is undone already */
+    struct file_facts only_copies; /* that neither the primary nor a backup has */
     /* A name or pattern of files whose versions no backup keeps; or NULL. */
     const char *without_versions;
     const char *backup; /* that gets these files; or NULL */

@@ -248,7 +248,8 @@ check_removed(const struct conf *conf, const struct conf *next, bool is_forced,
     if (outcome == DONE && workspace.directory && !workspace.is_new)
         outcome = catalog_open(&catalog, workspace.directory, report);
     if (outcome == DONE && catalog)
-        outcome = places_check_removed(conf, next, "", 0, catalog, report);
+        outcome =
+            places_check_removed(conf, next, "", (struct journal_sources){ 0, 0 }, catalog, report);
     if (outcome == DONE && catalog && !is_forced)
         outcome = places_check_coverage(conf, next, catalog, report);
     catalog_close(&catalog);

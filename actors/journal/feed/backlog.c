@@ -2,23 +2,23 @@
  * backlog - counts the pending rows of a backup, for the status and for the verdict.
  *
  * With rules, a pending file may have no copy on any other backup. Such files have counts of their
- * own.
+ * own. A file that waits for its absent folder is not the backup's fault: the status names the folder.
  */
 
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/health/health.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum {
-    COUNTED_ROWS = 20000, /* a longer count is used again */
-    COUNT_SHARE = 100,    /* so counts take at most this part of the journal's time */
-    RENAMES_MAX = 16,     /* of one file, that a count follows back */
-    ARRIVAL_S = 5,        /* a new file may take this long to reach a former primary */
+    RENAMES_MAX = 16, /* of one file, that a count follows back */
+    ARRIVAL_S = 5,    /* a new file may take this long to reach a former primary */
 };
 
 /* ---- pending files that no other backup has -------------------------------------------------- */
@@ -122,6 +122,27 @@ struct count {
     unsigned backup;
 };
 
+/* Return since when an open backup could have fetched the file; or FOLDER_IS_ABSENT. */
+static uint64_t
+find_supply_ns(struct journal *self, unsigned b, const struct catalog_row *row)
+{
+    if (!row->is_placeholder || !self->feeds->at[b].session.is_open ||
+        feed_open_holders(self, row) != 0)
+        return 0;
+    return folder_present_since_ns(self, row->path);
+}
+
+static void
+note_lag(struct backlog *backlog, uint64_t since_ns, uint64_t supply_ns)
+{
+    const uint64_t own_ns = MAX(since_ns, supply_ns);
+
+    backlog->excused += supply_ns > since_ns;
+    if (own_ns != FOLDER_IS_ABSENT &&
+        (backlog->unexcused_ns == 0 || own_ns < backlog->unexcused_ns))
+        backlog->unexcused_ns = own_ns;
+}
+
 static void
 note_oldest(struct backlog *backlog, const char *path, uint64_t since_ns)
 {
@@ -157,6 +178,7 @@ count_row(void *context, const struct catalog_row *row)
     struct feed *feed = &self->feeds->at[count->backup];
     struct catalog_failed failed;
     struct catalog_row whole;
+    uint64_t supply_ns;
 
     if (!feed_is_counted(self, count->backup, row) || feed_is_ahead(feed, row->position) ||
         (feed->failed > 0 &&
@@ -168,6 +190,15 @@ count_row(void *context, const struct catalog_row *row)
         feed->backlog.hides_change = whole.previous_seq > feed->record.complete_seq;
     }
     feed->backlog.bytes += row->kind == MKDIR ? 0 : row->size;
+    supply_ns = find_supply_ns(self, count->backup, row);
+    if (supply_ns == FOLDER_IS_ABSENT) {
+        feed->backlog.excused++;
+        return true;
+    }
+    if (feed->backlog.unexcused_ns == 0) {
+        catalog_row_get(self->catalog, row->path, &whole);
+        note_lag(&feed->backlog, whole.changed_ns, supply_ns);
+    }
     if (!awaits_only_reading(self, count->backup, row))
         count_if_unprotected(self, count->backup, row);
     return true;
@@ -180,6 +211,7 @@ count_failed(void *context, const struct catalog_failed *failed)
     struct backlog *backlog = &count->journal->feeds->at[count->backup].backlog;
     char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
+    uint64_t supply_ns;
 
     if (!backlog->reason[0] || (failed->failures > 0 && backlog->faults == 0)) {
         snprintf(backlog->reason, sizeof backlog->reason, "%s", failed->reason);
@@ -195,8 +227,10 @@ count_failed(void *context, const struct catalog_failed *failed)
     if (failed->is_refused)
         backlog->refused++;
     note_oldest(backlog, failed->path, failed->since_ns);
-    if (catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row) &&
-        !feed_excludes(count->journal, count->backup, &row))
+    catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row);
+    supply_ns = failed->failures == 0 ? find_supply_ns(count->journal, count->backup, &row) : 0;
+    note_lag(backlog, failed->since_ns, supply_ns);
+    if (supply_ns != FOLDER_IS_ABSENT && !feed_excludes(count->journal, count->backup, &row))
         count_if_unprotected(count->journal, count->backup, &row);
     return true;
 }

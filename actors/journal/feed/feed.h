@@ -16,6 +16,7 @@
  *     progress.c   PROGRESS: the cursor and the failed paths
  *     pending.c    is a path pending?
  *     backlog.c    how many paths are pending?
+ *     placeholders.c  rows whose content only a folder and the backups have
  *     reads.c      backups that may answer a read
  *     pins.c       old content that a backup needs for its next recovery point
  *     limits.c     the pause and the rate
@@ -135,6 +136,15 @@ struct unaudited_disks feed_unaudited_disks(struct journal *, unsigned backup, u
 /* Append the names of removed backups and nodes that were last seen before that time, and plain. */
 void feeds_name_plain_removed(struct journal *, uint64_t before_ns, struct bytes *names);
 const char *feed_down_reason(struct journal *, unsigned backup);
+
+/* placeholders.c */
+/* Return the durable backups that have applied the row of a file; or only the open ones. */
+uint64_t feed_holders(struct journal *, const struct catalog_row *);
+uint64_t feed_open_holders(struct journal *, const struct catalog_row *);
+/* Return true if the primary has a placeholder, although the rules no longer allow one. */
+bool feed_needs_real_copy(const struct journal *, const struct catalog_row *);
+/* Let the backups that wait for such files try the tree again, because a source may be back. */
+void feeds_retry_placeholders(struct journal *, const char *path);
 
 /* backlog.c */
 const struct backlog *feed_backlog(struct journal *, unsigned backup);

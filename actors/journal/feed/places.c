@@ -87,6 +87,29 @@ journal_cursor(struct catalog *catalog, const char *backup)
                                                       : 0;
 }
 
+struct backup_progress
+journal_progress(struct catalog *catalog, const char *backup)
+{
+    struct catalog_backup row;
+    struct place_record record;
+
+    if (!catalog_backup_find(catalog, backup, &row))
+        return (struct backup_progress){ .is_unused = true };
+    record = place_record_load(catalog, row.id);
+    return (struct backup_progress){ row.id, record.cursor, record.older_seq, !row.place_id[0] };
+}
+
+bool
+journal_has_applied(struct catalog *catalog, const struct backup_progress *backup,
+    const struct catalog_row *row)
+{
+    struct catalog_failed failed;
+
+    return row->position <= backup->cursor && row->seq >= backup->older_seq &&
+        !catalog_failed_get(catalog, backup->id, row->path, &failed) &&
+        catalog_finding_at(catalog, backup->id, row->path) == FINDING_KINDS;
+}
+
 void
 place_record_save(struct journal *self, unsigned b)
 {

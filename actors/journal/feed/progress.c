@@ -82,6 +82,8 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
         failed.since_ns = clock_wall_ns() - (clock_ms() - feed->behind_ms) * 1000000;
         failed.since_seq = feed->record.complete_seq + 1;
     }
+    feed->has_failed_placeholders =
+        row.is_placeholder || (feed->has_failed_placeholders && feed->failed > 0);
     feed->failed += !catalog_failed_get(self->catalog, self->ids[b], path, &failed);
     report_set(&why, RETRY, m->cause, "%.*s", VIEW(m->reason));
     failed.session = feed->session.number;
@@ -101,6 +103,18 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
         journal_repair_primary(self, path);
 }
 
+static bool
+has_failed_somewhere(struct journal *self, const char *path)
+{
+    struct catalog_failed failed;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->feeds->at[b].failed > 0 &&
+            catalog_failed_get(self->catalog, self->ids[b], path, &failed))
+            return true;
+    return false;
+}
+
 static void
 note_applied(struct journal *self, unsigned b, const char *path, const struct message_result *m)
 {
@@ -111,6 +125,8 @@ note_applied(struct journal *self, unsigned b, const char *path, const struct me
         if (catalog_was_moved(self->catalog, path, 0))
             waits_note_moved(self, path);
     }
+    if (has_failed_somewhere(self, path))
+        feeds_retry_placeholders(self, path);
     finding_clear(self, 1 + b, path);
     feed->counts.bytes += m->orphaned ? 0 : m->size;
     waits_note_applied(self, b, path, m->position);
@@ -175,8 +191,10 @@ feed_take_cursor(struct journal *self, unsigned b, const struct message_progress
     feed_note_kit(self, b, m->kit_key);
     if (m->cursor > feed->session.offered || m->saved > m->cursor || m->complete > m->cursor)
         return;
-    if (!feed->session.is_open)
+    if (!feed->session.is_open) {
         feed->failed = catalog_failed_keep(self->catalog, self->ids[b], feed->session.number);
+        feeds_retry_placeholders(self, "/");
+    }
     /* Search a lost primary again: a new leader has no findings, and a crash leaves old ones. */
     if (!feed->session.is_open &&
         (m->lost_primary ||

@@ -209,10 +209,14 @@ on_bad_copy(void *arg, struct envelope *envelope)
     struct journal *self = arg;
     const unsigned backup = conf_index_of(self->conf, m->backup);
     char *path = view_dup(m->path);
+    struct catalog_row row;
+    const bool needs_copy = backup < self->backup_count &&
+        !(catalog_row_get(self->catalog, path, &row) && row.is_placeholder &&
+            feed_excludes(self, backup, &row));
 
-    if (backup < self->backup_count && self->feeds->at[backup].session.is_open)
+    if (needs_copy && self->feeds->at[backup].session.is_open)
         feed_note_bad_copy(self, backup, path, finding_of(m->cause));
-    if (backup < self->backup_count && !path_is_internal(m->path) &&
+    if (needs_copy && !path_is_internal(m->path) &&
         HASH_COUNT(self->feeds->at[backup].suspects) < SUSPECTS_MAX)
         feed_suspect(self, backup, path);
     free(path);

@@ -43,6 +43,11 @@ struct file_count {
     char example[URI_BYTES_MAX + 1];
 };
 
+enum {
+    COUNTED_ROWS = 20000, /* a longer count is used again */
+    COUNT_SHARE = 100,    /* so counts take at most this part of the journal's time */
+};
+
 /* A summary of the backup's pending paths, for the status. */
 struct backlog {
     uint64_t rows, bytes, faults, quarantined, refused;
@@ -51,6 +56,8 @@ struct backlog {
     bool refuses_name;                    /* as in struct backup_facts */
     bool hides_change; /* the oldest row has replaced a change that the backup never got */
     uint64_t oldest_ns;
+    uint64_t excused;      /* rows that wait, or have waited, for an absent folder */
+    uint64_t unexcused_ns; /* like `oldest_ns`, but without that wait; 0: no other row */
     char oldest[PATH_BYTES_MAX + 1], reason[REPORT_TEXT_BYTES];
     uint64_t valid_ms; /* a long count is used again until then */
     uint64_t balance;  /* changes minus applied rows, when `rows` was right */
@@ -100,8 +107,9 @@ struct feed {
     uint64_t assignment; /* the first session of the last ASSIGN */
     struct feed_session session;
     struct place_record record;
-    bool is_place_unsaved; /* the catalog has not committed the id of this place yet */
-    uint64_t failed;       /* paths in the catalog */
+    bool is_place_unsaved;        /* the catalog has not committed the id of this place yet */
+    uint64_t failed;              /* paths in the catalog */
+    bool has_failed_placeholders; /* may be among them */
     struct suspect *suspects;
     uint64_t behind_ms;   /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t received_ms; /* by journal_listening_ms() */

@@ -9,6 +9,8 @@
 #include "actors/journal/rows/findings.h"
 #include "base/clock.h"
 
+#include <sys/param.h>
+
 enum { BEHIND_MS = 5000 }; /* with a longer lag, a backup is "behind", not "syncing" */
 
 /*
@@ -30,6 +32,18 @@ status_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
     if (is_clock_set_back)
         return 1 + (clock_ns() - self->health->replay_began_ns) / 1000000;
     return 1 + (now_ns - backlog->oldest_ns) / 1000000;
+}
+
+uint64_t
+status_own_lag_ms(struct journal *self, unsigned b, const struct backlog *backlog)
+{
+    const uint64_t now_ns = clock_wall_ns();
+
+    if (backlog->excused == 0)
+        return status_lag_ms(self, b, backlog);
+    if (backlog->unexcused_ns == 0)
+        return 0;
+    return 1 + (now_ns - MIN(now_ns, backlog->unexcused_ns)) / 1000000;
 }
 
 /* Return the state of an absent disk with away_days. */

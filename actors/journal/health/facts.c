@@ -63,7 +63,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     if (backup->state == STATE_AWAY)
         backup->absence = away_describe(self, b, &all->absences[b]);
     backup->pending = backlog->rows;
-    backup->lag_ms = status_lag_ms(self, b, backlog);
+    backup->lag_ms = status_own_lag_ms(self, b, backlog);
     backup->stuck = backlog->quarantined + backlog->refused;
     backup->unprotected =
         (struct file_facts){ backlog->unprotected.count, backlog->unprotected.example };

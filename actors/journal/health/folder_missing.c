@@ -1,10 +1,12 @@
 /*
  * folder_missing - finds the files of a watched folder whose content the server has lost, so that
- * the watcher can send them again.
+ * the watcher can send them again. The same goes for a placeholder that the rules no longer allow, once
+ * `config apply` runs, or a backup waits to drop its copy.
  */
 
 #include "actors/journal/health/health_internal.h"
 
+#include "actors/journal/feed/feed.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/findings.h"
 #include "transport/folder.h"
@@ -66,6 +68,42 @@ add_findings(const struct missing_search *search, unsigned place)
             add_missing(search, owner);
 }
 
+static bool
+add_if_misplaced(void *context, const struct catalog_row *row)
+{
+    const struct missing_search *search = context;
+
+    if (feed_needs_real_copy(search->journal, row))
+        add_missing(search, row->path);
+    return search->paths->length < FOLDER_LIST_BYTES;
+}
+
+static bool
+add_if_awaited(void *context, const struct catalog_failed *failed)
+{
+    const struct missing_search *search = context;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    return !catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row) ||
+        add_if_misplaced(context, &row);
+}
+
+static void
+add_placeholders(struct missing_search *search)
+{
+    struct journal *self = search->journal;
+
+    if (self->config_apply_phase != CONFIG_APPLY_IDLE) {
+        catalog_brief_rows_below(self->catalog, search->top, self->lost_position, add_if_misplaced,
+            search);
+        return;
+    }
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (feed_of(self, b)->has_failed_placeholders)
+            catalog_failed_each(self->catalog, self->ids[b], search->top, add_if_awaited, search);
+}
+
 void
 folder_list_missing(struct journal *self, const char *top, uint64_t *after, struct bytes *paths)
 {
@@ -79,4 +117,5 @@ folder_list_missing(struct journal *self, const char *top, uint64_t *after, stru
         *after = 0;
     for (unsigned place = 0; place <= self->backup_count; place++)
         add_findings(&search, place);
+    add_placeholders(&search);
 }

@@ -64,12 +64,14 @@ struct watched_folder {
     uint64_t expected_ms;   /* the watcher should have reported by this journal_listening_ms() */
     uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
     uint64_t flushes, accepts, accepted_hash;
+    uint64_t back_ns;  /* the last report that found it out of reach, or ended that */
     bool has_reported; /* to this process */
 
     /* From the last report. */
     uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
     uint64_t idle_seq; /* as in struct idle_watchers */
-    bool is_unplugged;
+    bool is_unplugged, has_compared;
+    bool is_local; /* the watcher runs on our machine, so it may serve */
     enum health_code code;
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
     uint64_t left_out;
@@ -77,6 +79,7 @@ struct watched_folder {
     uint64_t incomplete;
     char incomplete_path[FOLDER_TROUBLE_BYTES];
     char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
+    struct only_copies only_copies;    /* likewise */
     char unit[UNIT_NAME_BYTES];
 };
 
@@ -365,6 +368,51 @@ is_away(struct journal *self, struct watched_folder *folder)
     return has_left(self, folder) && folder_away_judge(self, folder->conf, &folder->away);
 }
 
+static struct watched_folder *
+find_by_file(const struct journal *self, const char *path)
+{
+    const struct conf_folder *conf = conf_folder_of(self->conf, path);
+
+    return conf ? find(self->health->folders, view_of(conf->target)) : NULL;
+}
+
+static bool
+is_out_of_reach(const struct journal *self, const struct watched_folder *folder)
+{
+    return watcher_state_of(self, folder) != WATCHER_ALIVE ||
+        (*folder->trouble && folder->code == HEALTH_FOLDER_UNREADABLE);
+}
+
+static bool
+is_absent_now(const struct journal *self, const struct watched_folder *folder)
+{
+    const bool may_lack_files =
+        folder->code == HEALTH_FOLDER_DIFFERS || folder->code == HEALTH_FOLDER_COMPARING;
+
+    return is_out_of_reach(self, folder) || (*folder->trouble && may_lack_files);
+}
+
+uint64_t
+folder_present_since_ns(const struct journal *self, const char *path)
+{
+    const struct watched_folder *folder = find_by_file(self, path);
+
+    if (!folder)
+        return 0;
+    return is_absent_now(self, folder) ? FOLDER_IS_ABSENT : folder->back_ns;
+}
+
+bool
+folder_has_all_files(struct journal *self, const char *path)
+{
+    const struct watched_folder *folder = find_by_file(self, path);
+
+    return folder && watcher_state_of(self, folder) == WATCHER_ALIVE && folder->is_local &&
+        folder->has_compared && folder->held == 0 &&
+        (!*folder->trouble || folder->code == HEALTH_FOLDER_POLLED) &&
+        alarm_lost_files(self, folder->alarm) == 0;
+}
+
 uint64_t
 folders_lag_ns(const struct journal *self)
 {
@@ -539,6 +587,11 @@ static void
 take_report(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m, bool is_new)
 {
+    const enum health_code old_code = folder->code;
+    const bool was_absent = is_absent_now(self, folder);
+
+    if (is_out_of_reach(self, folder))
+        folder->back_ns = clock_wall_ns();
     folder->watcher = m->watcher;
     folder->alive_until_ms = m->ends ? 0 : journal_listening_ms(self) + FOLDER_SILENCE_MS;
     folder->expected_ms = m->ends ? journal_listening_ms(self) + RESTART_MS : 0;
@@ -546,6 +599,10 @@ take_report(struct journal *self, struct watched_folder *folder,
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s",
         VIEW(is_new ? view_of("the watcher is starting") : m->trouble));
     folder->is_unplugged = !is_new && m->is_unplugged;
+    folder->has_compared = !is_new && m->has_compared;
+    folder->is_local = !folder->conf->is_external || m->machine == folder_this_machine();
+    if (was_absent && (!is_absent_now(self, folder) || folder->code != old_code))
+        feeds_retry_placeholders(self, folder->path);
     folder->held = is_new ? 0 : m->held;
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
@@ -589,8 +646,8 @@ pack_for_watcher(struct journal *self, struct watched_folder *folder,
         (struct message_folder){ .baseline = bytes_view(&baseline),
             .missing = bytes_view(&missing),
             .is_new = is_new,
-            .takes_placeholders = conf_takes_placeholders(self->conf, folder->conf) &&
-                (!folder->conf->is_external || m->machine == folder_this_machine()) },
+            .takes_placeholders =
+                conf_takes_placeholders(self->conf, folder->conf) && folder->is_local },
         packed);
     bytes_free(&baseline);
     bytes_free(&missing);
@@ -763,6 +820,11 @@ facts_of(struct journal *self, struct watched_folder *folder)
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
     if (facts.is_packaged)
         facts.unit = service_find_folder_unit(facts.directory, folder->unit);
+    if (!folder->conf->has_copy) {
+        folder_count_only_copies(self, folder->path, &folder->only_copies);
+        facts.only_copies = (struct file_facts){ folder->only_copies.files.count,
+            folder->only_copies.files.example };
+    }
     if (version_gap_find(self, folder->conf, gap))
         facts.without_versions = gap->files;
     if (facts.without_versions && gap->backups) {

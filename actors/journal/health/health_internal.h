@@ -40,6 +40,9 @@ enum backup_state status_state(struct journal *, unsigned backup, const struct b
     struct report *reason);
 uint64_t status_lag_ms(struct journal *, unsigned backup, const struct backlog *);
 
+/* Like status_lag_ms(), but without the files that wait for an absent folder. */
+uint64_t status_own_lag_ms(struct journal *, unsigned backup, const struct backlog *);
+
 /* coverage.c */
 /* Find a file that every backup excludes. */
 bool coverage_find_excluded(struct journal *, char uri[URI_BYTES_MAX + 1]);
@@ -54,10 +57,17 @@ size_t folders_facts(struct journal *, struct folder_facts[FOLDERS_MAX]); /* ret
 void folders_close(struct journal *);
 
 /*
- * folder_missing.c: list some lost files below `top`, each with a NUL at its end. The next call goes
- * on at the content id `after`.
+ * folder_missing.c: list some files below `top` that the watcher should send again, each with a NUL at
+ * its end. The next call goes on at the content id `after`.
  */
 void folder_list_missing(struct journal *, const char *top, uint64_t *after, struct bytes *paths);
+
+/* folder_only.c. Zero the struct at first. */
+struct only_copies {
+    struct file_count files;
+    uint64_t valid_ms; /* a long count is used again until then */
+};
+void folder_count_only_copies(struct journal *, const char *top, struct only_copies *);
 
 /* folder_away.c. Zero the struct at first. */
 struct folder_away {

@@ -11,6 +11,7 @@
  *       the primary             on some targets           the other targets get it, too
  *                               also on other backups     the other backups drop it
  *     on the primary            released                  recall the content
+ *     no placeholder            a placeholder             the folder's watcher sends the file
  *     encrypted, or not         the opposite, or with     write the file again
  *                                 a retired key or layout
  *
@@ -25,8 +26,10 @@
  *     4. Once the backups have caught up, another checkpoint ends the work.
  *
  * A file does not block the others if the server has no permission to read it, has no space to write
- * it again, or finds its redirected content damaged. We postpone it: we report it to the client, and
- * try again at the next start. A file that another program has edited stays as it is in every place,
+ * it again, finds its redirected content damaged, or cannot get it from its folder. We postpone it: we
+ * report it to the client, and try again at the next start.
+ *
+ * A file that another program has edited stays as it is in every place,
  * and so does one that is damaged beyond repair. The answer says how many there are.
  */
 
@@ -36,6 +39,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
+#include "actors/journal/health/health.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
@@ -215,8 +219,9 @@ report_postponed(const struct config_apply *work, struct report *report)
 {
     const enum cause cause = work->postponed_cause;
     const char *obstacle = cause == CAUSE_NO_SPACE ? "the primary has no space for a new copy of"
-        : cause == CAUSE_DAMAGED                   ? "no backup has an intact copy of"
-                                                   : "the server has no permission to read";
+        : cause == CAUSE_NOT_FOUND ? "no watcher can give the primary a real copy of"
+        : cause == CAUSE_DAMAGED   ? "no backup has an intact copy of"
+                                   : "the server has no permission to read";
     char uri[URI_BYTES_MAX + 1];
 
     report_set(report, REFUSED, cause,
@@ -302,6 +307,7 @@ config_apply_committed(struct journal *self)
     if (self->config_apply->is_done && self->config_apply->is_clean) {
         self->config_apply_phase = CONFIG_APPLY_IDLE;
         self->config_apply->is_done = false;
+        feeds_retry_placeholders(self, "/"); /* copies that could not go may now stay */
         LOG(INFO, "config_applied", "moved=%" PRIu64 " not_listed=%" PRIu64,
             self->config_apply->moved, self->config_apply->postponed);
     }
@@ -546,6 +552,16 @@ check_difference(struct journal *self, const char *path, const struct catalog_ro
     self->config_apply->checks++;
 }
 
+/* Wait for the watcher, which learns of the file from folder_missing.c. */
+static void
+check_misplaced_placeholder(struct journal *self, const char *path)
+{
+    if (folder_has_all_files(self, path))
+        note_misplaced(self);
+    else
+        postpone(self->config_apply, path, CAUSE_NOT_FOUND);
+}
+
 /* Check a file whose content lies on the primary. `is_outdated` refers to its encryption. */
 static void
 check_stored(struct journal *self, const char *path, const struct entry *entry, bool is_outdated)
@@ -557,6 +573,8 @@ check_stored(struct journal *self, const char *path, const struct entry *entry, 
     catalog_row_get(self->catalog, path, &row);
     if (differs_from_row(&row, entry))
         check_difference(self, path, &row);
+    else if (feed_needs_real_copy(self, &row))
+        check_misplaced_placeholder(self, path);
     else if (rules_redirect_targets(self->conf, path, entry->size))
         redirect(self, path, entry);
     else if (catalog_redirected_get(self->catalog, path, &(struct catalog_redirected){ 0 }))
@@ -695,13 +713,24 @@ renew_rows(struct journal *self)
     return true;
 }
 
+struct failure_search {
+    struct journal *journal;
+    bool is_found;
+};
+
+/* The row of a placeholder only waits, and succeeds once another backup can supply the file. */
 static bool
 find_transient_failure(void *context, const struct catalog_failed *failed)
 {
-    bool *is_found = context;
+    struct failure_search *search = context;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
 
-    *is_found = !failed->is_refused && !failed->is_quarantined && failed->failures > 0;
-    return !*is_found;
+    if (failed->failures > 0)
+        search->is_found = !failed->is_refused && !failed->is_quarantined;
+    else if (catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row))
+        search->is_found = row.is_placeholder && feed_open_holders(search->journal, &row) != 0;
+    return !search->is_found;
 }
 
 /*
@@ -712,18 +741,18 @@ find_transient_failure(void *context, const struct catalog_failed *failed)
 static bool
 awaits_backups(struct journal *self)
 {
-    bool awaits = false;
+    struct failure_search search = { self, false };
 
-    for (unsigned b = 0; b < self->backup_count && !awaits; b++) {
+    for (unsigned b = 0; b < self->backup_count && !search.is_found; b++) {
         const struct place_record *record = &feed_of(self, b)->record;
 
-        awaits = self->backups[b].receives &&
+        search.is_found = self->backups[b].receives &&
             (record->saved < self->config_apply->end_position ||
                 record->complete < self->config_apply->end_position);
-        if (!awaits && feed_of(self, b)->failed > 0)
-            catalog_failed_each(self->catalog, self->ids[b], "/", find_transient_failure, &awaits);
+        if (!search.is_found && feed_of(self, b)->failed > 0)
+            catalog_failed_each(self->catalog, self->ids[b], "/", find_transient_failure, &search);
     }
-    return awaits;
+    return search.is_found;
 }
 
 uint64_t

@@ -10,6 +10,8 @@
  * file is *released*. A *recall* brings the content back when a change needs it. The catalog's
  * table `redirected` lists these files, and calls one *open* while some step remains to be done.
  *
+ * A file of which the primary has only a placeholder is never redirected: its watcher sends it first.
+ *
  * There are five invariants, and each numbered example in this folder names the one that it serves:
  *
  *     1. The primary drops only bytes that a target has. The target has hashed its durable copy for

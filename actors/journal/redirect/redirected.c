@@ -54,7 +54,7 @@ static void
 note_content(struct journal *self, const char *path, const struct op *op)
 {
     forget_file(self, path);
-    if (!rules_redirect_targets(self->conf, path, op->size))
+    if (op->is_placeholder || !rules_redirect_targets(self->conf, path, op->size))
         return;
     redirected_put(self,
         &(struct catalog_redirected){ .path = path,

@@ -15,6 +15,7 @@
  */
 #include "actors/journal/redirect/redirect_internal.h"
 
+#include "actors/journal/feed/feed.h"
 #include "actors/policy/rules.h"
 #include "backends/place/place.h"
 #include "backends/request.h"
@@ -49,6 +50,56 @@ find_without_holder(void *context, const struct catalog_redirected *file)
         strcpy(search->last, file->path);
 }
 
+/* Return true if a backup would drop the file's copy, and no backup that has the file keeps it. */
+static bool
+loses_last_copy(struct journal *self, const struct catalog_row *row, const char *to)
+{
+    const uint64_t old = rules_backups(self->conf, row->path, row->size);
+    const uint64_t new = rules_backups(self->conf, to, row->size);
+
+    return (old == 0 || (old & ~new) != 0) && (feed_holders(self, row) & new) == 0;
+}
+
+static bool
+find_stranded(void *context, const struct catalog_row *row)
+{
+    struct rename_search *search = context;
+    struct journal *self = search->journal;
+    char *to;
+
+    if (!row->is_placeholder)
+        return true;
+    to = memory_print("%s%s", search->op->to, row->path + strlen(search->op->path));
+    if (rules_redirect_targets(self->conf, to, row->size) || loses_last_copy(self, row, to))
+        strcpy(search->last, row->path);
+    free(to);
+    return !search->last[0];
+}
+
+/*
+ * Refuse a rename that counts on the primary's copy, if that is only a placeholder. A backup that
+ * excludes the new name would remove the old one unasked. A watcher then sends the file itself.
+ *
+ * Test: a_rename_takes_no_file_from_its_last_backup, in placeholders_guards_story.py.
+ */
+static enum outcome
+check_placeholders(struct journal *self, const struct op *op, struct report *report)
+{
+    struct rename_search search = { self, op, "" };
+    struct catalog_row row;
+
+    if (!op->is_directory && catalog_row_get(self->catalog, op->path, &row))
+        find_stranded(&search, &row);
+    else if (may_cross(self, op) || (op->is_directory && rules_may_exclude_everywhere(self->conf)))
+        catalog_brief_rows_below(self->catalog, op->path, 0, find_stranded, &search);
+    if (!search.last[0])
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "the primary keeps no copy of %s, and the rules for the new name would take it from its "
+        "backups. Copy the file instead, and then remove it",
+        path_excerpt(search.last).text);
+}
+
 /*
  * Refuse to rename a released file, or a directory above it, as long as no holder has confirmed the
  * file. Otherwise:
@@ -73,7 +124,7 @@ renames_check(struct journal *self, const struct op *op, struct report *report)
         catalog_redirected_files(self->catalog, OPEN_REDIRECTED, CONTENT_ID_GENERATED, INT32_MAX,
             find_without_holder, &search);
     if (!search.last[0])
-        return DONE;
+        return check_placeholders(self, op, report);
     return report_set(report, RETRY, CAUSE_BUSY,
         "no backup has confirmed the redirected file %s yet. Try again when its backups answer",
         path_excerpt(search.last).text);

@@ -108,8 +108,10 @@ redirected_add(struct journal *self, const char *path, uint64_t size, uint64_t m
     uint32_t mode)
 {
     struct catalog_redirected file;
+    struct catalog_row row;
 
-    if (!rules_redirect_targets(self->conf, path, size))
+    if (!rules_redirect_targets(self->conf, path, size) ||
+        (catalog_row_get(self->catalog, path, &row) && row.is_placeholder))
         return;
     if (!catalog_redirected_get(self->catalog, path, &file))
         file = (struct catalog_redirected){ .path = path, .content_id = content_id_generate(self) };

@@ -169,13 +169,18 @@ identity_rename(const struct conf *conf, const char *directory, const char *from
     return outcome;
 }
 
-/* Redirected files that only one backup has. */
+/* The files that only one backup has: redirected ones, and those with a placeholder on the primary. */
 struct sole_copies {
-    const struct conf *conf; /* NULL: all other holders count */
-    uint64_t staying;        /* the backups of `conf` that count */
+    struct catalog *catalog;
+    const struct conf *conf;
+    const char *name; /* of that backup */
+    uint64_t staying; /* the other backups of `conf` that count */
+    const struct conf *next;
+    uint64_t intact_folders; /* of `next` */
+    struct backup_progress progress[BACKUPS_MAX];
     uint32_t id, *others;
     size_t other_count;
-    uint64_t count, last;
+    uint64_t count, placeholders, last;
     uint64_t listed;
     char list[sizeof(struct excerpt)]; /* the first files, as many as fit into a report */
 };
@@ -193,7 +198,7 @@ add_other_holder(void *context, const struct catalog_backup *row)
 {
     struct sole_copies *sole = context;
 
-    if (row->retired || row->id == sole->id || (sole->conf && !stays(sole, row->name)))
+    if (row->retired || row->id == sole->id || !stays(sole, row->name))
         return;
     sole->others = memory_resize(sole->others, (sole->other_count + 1) * sizeof *sole->others);
     sole->others[sole->other_count++] = row->id;
@@ -223,8 +228,9 @@ describe_sole(const struct sole_copies *sole)
 
     if (sole->count > sole->listed)
         snprintf(more, sizeof more, " and %" PRIu64 " more", sole->count - sole->listed);
-    return memory_print("%" PRIu64 " redirected file%s: %s%s", sole->count,
-        sole->count == 1 ? "" : "s", sole->list, more);
+    return memory_print("%" PRIu64 " %sfile%s%s: %s%s", sole->count,
+        sole->placeholders > 0 ? "" : "redirected ", sole->count == 1 ? "" : "s",
+        sole->placeholders > 0 ? " that the primary does not store" : "", sole->list, more);
 }
 
 static void
@@ -243,11 +249,50 @@ count_sole(void *context, const struct catalog_redirected *redirected)
         list_sole(sole, redirected->path);
 }
 
-static struct sole_copies
-find_sole_copies(struct catalog *catalog, uint32_t id, const struct conf *conf, uint64_t staying)
+static bool
+has_other_source(const struct sole_copies *sole, const struct catalog_row *row, uint64_t backups)
 {
-    struct sole_copies sole = { .conf = conf, .staying = staying, .id = id };
+    const struct conf_folder *folder = conf_folder_of(sole->next, row->path);
 
+    for (size_t b = 0; b < sole->conf->backup_count; b++)
+        if (((backups & sole->staying) >> b & 1) &&
+            journal_has_applied(sole->catalog, &sole->progress[b], row))
+            return true;
+    return folder && (sole->intact_folders >> (folder - sole->next->folders) & 1);
+}
+
+/*
+ * The backup may have a file even if it lacks the row, for example under a former name. If the rules
+ * send a file nowhere, any backup may have kept its copy.
+ */
+static bool
+count_sole_placeholder(void *context, const struct catalog_row *row)
+{
+    struct sole_copies *sole = context;
+    const ptrdiff_t own = conf_find_backup(sole->conf, sole->name) - sole->conf->backups;
+    const uint64_t backups =
+        row->is_placeholder ? rules_backups(sole->conf, row->path, row->size) : 0;
+
+    if (!row->is_placeholder || sole->progress[own].is_unused ||
+        (backups != 0 && !(backups >> own & 1)) ||
+        has_other_source(sole, row, backups & ~(UINT64_C(1) << own)))
+        return true;
+    sole->placeholders++;
+    if (sole->count++ == sole->listed)
+        list_sole(sole, row->path);
+    return true;
+}
+
+/* Complete the search, of which the caller has set the fields up to `id`. */
+static struct sole_copies
+find_sole_copies(struct sole_copies sole)
+{
+    struct catalog *catalog = sole.catalog;
+
+    for (size_t b = 0; b < sole.conf->backup_count; b++)
+        sole.progress[b] = journal_progress(catalog, sole.conf->backups[b].name);
+    catalog_brief_rows_after(catalog, journal_hidden_position(catalog), count_sole_placeholder,
+        &sole);
     catalog_backups(catalog, add_other_holder, &sole);
     while (catalog_redirected_files(catalog, ALL_REDIRECTED, sole.last, 1024, count_sole, &sole) ==
         1024)
@@ -269,10 +314,25 @@ continues(const struct conf_backend *backup, const struct conf *next)
     return false;
 }
 
+uint64_t
+folders_that_stay(const struct conf *conf, const struct conf *next, uint64_t folders)
+{
+    uint64_t staying = 0;
+
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        const struct conf_folder *same = conf_folder_of(next, conf->folders[i].target);
+
+        if ((folders >> i & 1) && same && strcmp(same->path, conf->folders[i].path) == 0)
+            staying |= UINT64_C(1) << (same - next->folders);
+    }
+    return staying;
+}
+
 enum outcome
 places_check_removed(const struct conf *conf, const struct conf *next, const char *lost,
-    uint64_t absent, struct catalog *catalog, struct report *report)
+    struct journal_sources sources, struct catalog *catalog, struct report *report)
 {
+    const uint64_t absent = sources.absent;
     uint64_t continuing = 0;
 
     for (size_t b = 0; b < conf->backup_count; b++)
@@ -286,17 +346,20 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
         if ((continuing >> b & 1) || !place_is_persistent(&conf->backups[b]) ||
             strcmp(name, lost) == 0 || !catalog_backup_find(catalog, name, &row))
             continue;
-        sole = find_sole_copies(catalog, row.id, conf, continuing & ~absent);
+        sole = find_sole_copies((struct sole_copies){ catalog, conf, name, continuing & ~absent,
+            next, folders_that_stay(conf, next, sources.intact_folders), .id = row.id });
         if (sole.count == 0)
             continue;
         files = describe_sole(&sole);
         report_set(report, REFUSED, CAUSE_CONFLICT,
-            "removing '%s' loses %s%s. " ADVICE
-            "To keep them, take it only out of the rules, and run: " CMD
-            "knarr config apply --wait" CMD_END ". If it is lost for good: " CMD
+            "removing '%s' loses %s%s. " ADVICE "To keep them, %s. If it is lost for good: " CMD
             "knarr backup remove %s --lost --yes" CMD_END,
             name, files,
-            continuing & absent ? " (backups that are down or paused do not count)" : "", name);
+            continuing & absent ? " (backups that are down or paused do not count)" : "",
+            sole.placeholders > 0 ? "let another backup get them, or bring their folder back"
+                                  : "take it only out of the rules, and run: " CMD
+                                    "knarr config apply --wait" CMD_END,
+            name);
         free(files);
         return REFUSED;
     }
@@ -425,10 +488,11 @@ places_check_coverage(const struct conf *conf, const struct conf *next, struct c
 }
 
 static enum outcome
-check_sole_copies(struct catalog *catalog, const struct catalog_backup *row, const char *also,
-    struct report *report)
+check_sole_copies(const struct acceptance *self, const struct conf *conf, struct catalog *catalog,
+    const struct catalog_backup *row, const char *also, struct report *report)
 {
-    const struct sole_copies sole = find_sole_copies(catalog, row->id, NULL, 0);
+    const struct sole_copies sole = find_sole_copies((struct sole_copies){ catalog, conf,
+        self->name, UINT64_MAX, conf, self->intact_folders, .id = row->id });
     char *files;
 
     if (sole.count == 0)
@@ -586,9 +650,10 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
  * The same --yes gives up redirected files, so the refusal must name those, too.
  */
 static enum outcome
-check_move_to_primary_disk(struct catalog *catalog, const struct conf_backend *backup,
-    struct report *report)
+check_move_to_primary_disk(const struct acceptance *self, const struct conf *conf,
+    struct catalog *catalog, struct report *report)
 {
+    const struct conf_backend *backup = conf_find_backup(conf, self->name);
     struct catalog_backup row = { .place_id = "" };
     const bool is_known = catalog_backup_find(catalog, backup->name, &row);
 
@@ -596,8 +661,8 @@ check_move_to_primary_disk(struct catalog *catalog, const struct conf_backend *b
                         : !primary_has_older_backup(catalog, backup->name))
         return DONE;
     if (is_known &&
-        check_sole_copies(catalog, &row, ", and the new place is on the primary's disk", report) !=
-            DONE)
+        check_sole_copies(self, conf, catalog, &row, ", and the new place is on the primary's disk",
+            report) != DONE)
         return REFUSED;
     return report_set(report, REFUSED, CAUSE_CONFLICT,
         "%.150s is on the primary's disk, so one disk failure would destroy both. " ADVICE
@@ -619,7 +684,8 @@ acceptance_commit(struct acceptance *self, const struct conf *conf,
     enum outcome outcome;
 
     if (self->awaits_mark &&
-        (check_move_to_primary_disk(catalog, conf_find_backup(conf, self->name), report) != DONE ||
+        (check_move_to_primary_disk(self, conf, catalog, report) != DONE ||
+            (is_known && check_sole_copies(self, conf, catalog, &row, "", report) != DONE) ||
             acceptance_mark(self, conf, places, report) != DONE))
         return REFUSED;
     if (self->awaits_mark)
@@ -633,7 +699,7 @@ acceptance_commit(struct acceptance *self, const struct conf *conf,
     if (is_known && strcmp(row.place_id, self->place_id) == 0)
         return journal_accept_disk(catalog, &row, report);
     if (is_known && !self->is_forced)
-        outcome = check_sole_copies(catalog, &row, "", report);
+        outcome = check_sole_copies(self, conf, catalog, &row, "", report);
     if (outcome == DONE && is_known)
         outcome = journal_retire_disk(catalog, &row, report);
     memcpy(accepted.name, self->name, sizeof accepted.name);

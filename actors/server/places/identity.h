@@ -10,6 +10,7 @@
  */
 
 #include "actors/catalog/catalog.h"
+#include "actors/journal/journal.h"
 #include "backends/place/ownership.h"
 #include "conf/conf.h"
 
@@ -51,11 +52,14 @@ void places_read(const struct conf *, struct catalog *,
     struct known_places *); /* only the backups */
 
 /*
- * Check that a reload loses no redirected file. REFUSED: `next` lacks a holder, and the file has no
- * other holder outside the set `absent`. The backup `lost` may go.
+ * Check that a reload loses no file that the primary lacks. REFUSED: `next` lacks a holder, and no other
+ * source has the file: neither a backup that is present, nor an intact folder. The backup `lost` may go.
  */
 enum outcome places_check_removed(const struct conf *, const struct conf *next, const char *lost,
-    uint64_t absent, struct catalog *, struct report *);
+    struct journal_sources, struct catalog *, struct report *);
+
+/* Convert a set of folders to the indexes of the next configuration. */
+uint64_t folders_that_stay(const struct conf *, const struct conf *next, uint64_t folders);
 
 /*
  * Check that a reload leaves no file without a backup. REFUSED: `next` ends a backup with files
@@ -84,9 +88,11 @@ struct acceptance {
     char place_id[PLACE_ID_BYTES]; /* set by acceptance_mark */
     bool is_own_place;             /* its result: the backup had this place before */
     bool awaits_mark;              /* its result: acceptance_commit must write the marker */
-    bool is_forced;  /* even onto the primary's disk, or if redirected files are lost */
+    bool is_forced;                /* even onto the primary's disk, or if files are lost */
     bool is_removal; /* forced, and the backup leaves the configuration: neither step runs */
     bool is_served;  /* a server runs */
+    uint64_t
+        intact_folders; /* as in struct journal_sources, for acceptance_commit's configuration */
 };
 
 enum outcome acceptance_mark(struct acceptance *, const struct conf *, const struct known_places *,

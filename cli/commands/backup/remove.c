@@ -81,7 +81,7 @@ const struct poptOption backup_remove_options[] = {
     { "force", 0, POPT_ARG_NONE, &is_forced, 0,
         "remove it even if some files may then have no good copy", NULL },
     { "lost", 0, POPT_ARG_NONE, &is_lost, 0,
-        "the backup is lost for good; if it has the only copy of redirected files, list them, and "
+        "the backup is lost for good; if it has the only copy of some files, list them, and "
         "stop unless --yes is given",
         NULL },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "with --lost: give those files up", NULL },

@@ -662,6 +662,10 @@ run_folder_remove(struct call *call)
     if (folder && revision_apply(&revision)) {
         text_line(stdout, "Removed the folder %s. Its copy stays at %s.", folder->path,
             folder->uri);
+        if (!folder->has_copy)
+            text_line(stdout,
+                "The folder had no second copy, so only the backups have its large files now. If "
+                "one has not reached a backup yet, only the folder itself has it.");
         if (folder->is_external && unit_is_available(old))
             revision.code = unit_disable(folder->path);
     }

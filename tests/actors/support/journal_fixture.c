@@ -101,10 +101,10 @@ journal_commit(struct message_commit commit)
 static struct journal_backup next_backups[BACKUPS_MAX];
 
 static enum outcome
-describe(void *context, struct catalog *unused, uint64_t absent, struct journal_backup *backups,
-    struct report *report)
+describe(void *context, struct catalog *unused, struct journal_sources sources,
+    struct journal_backup *backups, struct report *report)
 {
-    (void) context, (void) unused, (void) absent, (void) report;
+    (void) context, (void) unused, (void) sources, (void) report;
     memcpy(backups, next_backups, sizeof next_backups);
     return DONE;
 }
