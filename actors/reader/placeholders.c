@@ -159,10 +159,20 @@ read_for_backup(struct job *job)
 static enum outcome
 read_for_eviction(struct job *job)
 {
+    const char *path = job->reading->path;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (!conf_folder_of(job_conf(job), path) &&
+        rules_backups(job_conf(job), path, job->file.entry.size) == 0)
+        return report_set(job->report, REFUSED, CAUSE_INVALID_OPERATION,
+            "it keeps the last copy of an excluded file. " ADVICE
+            "Change the excludes, or add its folder again. To give it up: " CMD
+            "knarr rm %s" CMD_END,
+            shell_word(path_to_uri_or_path(path, uri)).text);
     return origin_read_backups(job,
         report_set(job->report, RETRY, CAUSE_NONE,
             "the excluded file %s stays until the primary or another backup has a copy",
-            path_excerpt(job->reading->path).text));
+            path_excerpt(path).text));
 }
 
 enum outcome

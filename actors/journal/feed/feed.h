@@ -16,13 +16,13 @@
  *     progress.c   PROGRESS: the cursor and the failed paths
  *     pending.c    is a path pending?
  *     backlog.c    how many paths are pending?
- *     placeholders.c  rows whose content only a folder and the backups have
  *     reads.c      backups that may answer a read
  *     pins.c       old content that a backup needs for its next recovery point
  *     limits.c     the pause and the rate
  *     macs.c       the MACs of recovery points
  *     kits.c       KIT: the settings and keys for a recovery
  *     away.c       a disk that may be away for some days
+ *     placeholders.c  rows whose content only a folder and the backups have
  *     waits.h      clients that wait until a path is not pending
  *     polls.h      clients that follow the catalog themselves: the change feed
  *     leader.h     the standbys of a cluster, which are backups with further duties

@@ -387,7 +387,7 @@ static bool
 is_absent_now(const struct journal *self, const struct watched_folder *folder)
 {
     const bool may_lack_files =
-        folder->code == HEALTH_FOLDER_DIFFERS || folder->code == HEALTH_FOLDER_COMPARING;
+        folder->code != HEALTH_FOLDER_POLLED && folder->code != HEALTH_FOLDER_FAILING;
 
     return is_out_of_reach(self, folder) || (*folder->trouble && may_lack_files);
 }

@@ -14,7 +14,7 @@
  *     folder_away.c      excuses an absent folder for its away_days
  *     folder_versions.c  finds their files of which no backup keeps versions
  *     folder_missing.c   finds their files whose content is lost
- *     folder_only.c      counts their files that no backup has yet, and the primary neither
+ *     folder_only.c      counts the files that only they have
  *     snapshots.c        the snapshots of OpenViking's index
  *
  * All work follows a client's request. So the verdict costs an idle server no write.

@@ -154,6 +154,7 @@ def test_a_rename_takes_no_file_from_its_last_backup(site):
     has(site.refused("mv", URI + "/b.raw", URI + "/private/b.raw"), "keeps no copy")
 
 
+@pytest.mark.slow
 def test_the_last_backup_goes_only_while_the_folder_has_its_files(site):
     begin(site)
     unplug(site)
@@ -203,6 +204,23 @@ def test_the_files_of_a_removed_folder_are_guarded(site):
     ends_ok(site)
 
 
+def test_an_exclude_drops_no_file_of_a_removed_folder(site):
+    begin(site)
+    site.knarr("folder", "remove", "source")
+    site.configure([{**keeping(site), "excludes": RAW}])
+    site.knarr("config", "reload")
+    has(site.refused("config", "apply", "--wait"), "real copy", "b.raw")
+    ends_ok(site, "excluded_everywhere")
+    has(site.refused("backup", "remove", "b1"), "b.raw")
+    site.knarr("chmod", "600", URI + "/b.raw")
+    has(expect(site, "copies_failing", "b1", "last copy"), "Change the excludes")
+    same(site.run("read", URI + "/b.raw").stdout, FILES["b.raw"])
+    site.configure([keeping(site)])
+    site.knarr("config", "reload")
+    ends_ok(site)
+
+
+@pytest.mark.slow
 def test_a_file_that_a_removed_folder_never_delivered_is_a_problem(site):
     begin(site)
     site.knarr("backup", "pause", "b1")
@@ -239,6 +257,7 @@ def test_clients_read_from_a_backup_or_learn_why_not(site):
     has(site.knarr("stat", URI + "/b.raw", "--json"), str(len(FILES["b.raw"])))
 
 
+@pytest.mark.slow
 def test_a_read_does_not_blame_a_backup_that_leaves_older_files_out(site):
     begin(site, steered(site, "b1"))
     reconfigure(site, steered(site, "b1"), {**keeping(site, "b2"), "history": False})
