@@ -184,6 +184,7 @@ feeds_close(struct journal *self)
     waits_free(self);
     polls_free(self);
     limits_close(self);
+    feeds_free_folders(self);
     for (unsigned b = 0; b < self->backup_count; b++)
         feed_fini(&self->feeds->at[b]);
     bytes_free(&self->feeds->early_changes);

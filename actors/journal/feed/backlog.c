@@ -7,7 +7,6 @@
 
 #include "actors/journal/feed/feed_internal.h"
 
-#include "actors/journal/health/health.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
@@ -129,7 +128,7 @@ find_supply_ns(struct journal *self, unsigned b, const struct catalog_row *row)
     if (!row->is_placeholder || !self->feeds->at[b].session.is_open ||
         feed_open_holders(self, row) != 0)
         return 0;
-    return folder_present_since_ns(self, row->path);
+    return feeds_folder_back_ns(self, row->path);
 }
 
 static void

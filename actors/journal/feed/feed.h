@@ -33,6 +33,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/journal/feed/state.h"
+#include "base/health/health.h"
 #include "transport/limit.h"
 
 struct step;
@@ -145,6 +146,9 @@ uint64_t feed_open_holders(struct journal *, const struct catalog_row *);
 bool feed_needs_real_copy(const struct journal *, const struct catalog_row *);
 /* Let the backups that wait for such files try the tree again, because a source may be back. */
 void feeds_retry_placeholders(struct journal *, const char *path);
+/* Take a watcher's report, which holds until that journal_listening_ms(). HEALTH_CODES: no trouble. */
+void feeds_note_folder(struct journal *, const char *top, uint64_t until_ms, enum health_code);
+bool feeds_folder_is_healthy(const struct journal *, const char *path); /* of a file */
 
 /* backlog.c */
 const struct backlog *feed_backlog(struct journal *, unsigned backup);

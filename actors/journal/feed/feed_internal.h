@@ -28,9 +28,10 @@ struct feeds {
     struct wait *waits;
     struct poll *polls;
     struct limit_request *limit_requests;
-    bool has_new_limits;        /* since the last checkpoint */
-    struct bytes early_changes; /* macs.c */
-    struct sole_copy_search {   /* away.c: up to the position, no file depends on this set */
+    struct folder_source *folders; /* placeholders.c */
+    bool has_new_limits;           /* since the last checkpoint */
+    struct bytes early_changes;    /* macs.c */
+    struct sole_copy_search {      /* away.c: up to the position, no file depends on this set */
         uint64_t epoch, away, position;
     } sole_copies;
     struct current_kit {
@@ -86,6 +87,12 @@ bool away_is_in_time(const struct conf_backend *, const struct place_record *);
 /* Find a file at or below the path that only backups of this set get. */
 bool away_find_sole_copy(struct journal *, uint64_t away, const char *path,
     char uri[URI_BYTES_MAX + 1]);
+
+/* placeholders.c */
+#define FOLDER_IS_ABSENT UINT64_MAX /* it may lack its files, and the verdict says why */
+/* Return since when the folder of a file can supply it; 0 if there is no such folder. */
+uint64_t feeds_folder_back_ns(const struct journal *, const char *path);
+void feeds_free_folders(struct journal *);
 
 /* pins.c */
 uint64_t feed_point_age_ms(struct journal *, unsigned backup); /* as in LAG */

@@ -8,6 +8,23 @@
 #include "actors/journal/feed/feed_internal.h"
 
 #include "actors/policy/rules.h"
+#include "base/clock.h"
+#include "base/memory.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+/* The last report of a folder's watcher. */
+struct folder_source {
+    struct folder_source *next;
+    uint64_t until_ms;
+    enum health_code code;
+    uint64_t back_ns; /* when it was last out of reach */
+    char top[];
+};
+
+/* ---- the backups as sources ------------------------------------------------------------------ */
 
 uint64_t
 feed_holders(struct journal *self, const struct catalog_row *row)
@@ -45,4 +62,86 @@ feeds_retry_placeholders(struct journal *self, const char *path)
         if (self->feeds->at[b].failed > 0 && self->feeds->at[b].has_failed_placeholders)
             feed_post(self, b,
                 (struct message){ .tag = RETRY_NOW, .retry_now.path = view_of(path) }, NULL);
+}
+
+/* ---- the folders as sources ------------------------------------------------------------------ */
+
+static struct folder_source *
+find_folder(const struct journal *self, const char *top)
+{
+    struct folder_source *folder = self->feeds->folders;
+
+    while (folder && strcmp(folder->top, top) != 0)
+        folder = folder->next;
+    return folder;
+}
+
+static bool
+is_out_of_reach(const struct journal *self, const struct folder_source *folder)
+{
+    return !folder || journal_listening_ms(self) >= folder->until_ms ||
+        folder->code == HEALTH_FOLDER_UNREADABLE;
+}
+
+static bool
+is_healthy(const struct journal *self, const struct folder_source *folder)
+{
+    return !is_out_of_reach(self, folder) &&
+        (folder->code == HEALTH_CODES || folder->code == HEALTH_FOLDER_POLLED);
+}
+
+/* A file that the watcher cannot send says nothing about those that it has sent. */
+static bool
+may_lack_files(const struct journal *self, const struct folder_source *folder)
+{
+    return is_out_of_reach(self, folder) ||
+        (!is_healthy(self, folder) && folder->code != HEALTH_FOLDER_FAILING);
+}
+
+void
+feeds_note_folder(struct journal *self, const char *top, uint64_t until_ms, enum health_code code)
+{
+    struct folder_source *folder = find_folder(self, top);
+
+    if (!folder) {
+        folder = memory_new(sizeof *folder + strlen(top) + 1);
+        strcpy(folder->top, top);
+        LL_PREPEND(self->feeds->folders, folder);
+    }
+    if (is_out_of_reach(self, folder))
+        folder->back_ns = clock_wall_ns();
+    if (may_lack_files(self, folder) && (code != folder->code || code == HEALTH_CODES))
+        feeds_retry_placeholders(self, top);
+    folder->until_ms = until_ms;
+    folder->code = code;
+}
+
+bool
+feeds_folder_is_healthy(const struct journal *self, const char *path)
+{
+    const struct conf_folder *conf = conf_folder_of(self->conf, path);
+
+    return conf && is_healthy(self, find_folder(self, conf->target));
+}
+
+uint64_t
+feeds_folder_back_ns(const struct journal *self, const char *path)
+{
+    const struct conf_folder *conf = conf_folder_of(self->conf, path);
+    const struct folder_source *folder = conf ? find_folder(self, conf->target) : NULL;
+
+    if (!conf)
+        return 0;
+    return may_lack_files(self, folder) ? FOLDER_IS_ABSENT : folder->back_ns;
+}
+
+void
+feeds_free_folders(struct journal *self)
+{
+    struct folder_source *folder, *next;
+
+    LL_FOREACH_SAFE(self->feeds->folders, folder, next)
+    {
+        free(folder);
+    }
 }

@@ -64,7 +64,6 @@ struct watched_folder {
     uint64_t expected_ms;   /* the watcher should have reported by this journal_listening_ms() */
     uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
     uint64_t flushes, accepts, accepted_hash;
-    uint64_t back_ns;  /* the last report that found it out of reach, or ended that */
     bool has_reported; /* to this process */
 
     /* From the last report. */
@@ -368,44 +367,10 @@ is_away(struct journal *self, struct watched_folder *folder)
     return has_left(self, folder) && folder_away_judge(self, folder->conf, &folder->away);
 }
 
-static struct watched_folder *
-find_by_file(const struct journal *self, const char *path)
-{
-    const struct conf_folder *conf = conf_folder_of(self->conf, path);
-
-    return conf ? find(self->health->folders, view_of(conf->target)) : NULL;
-}
-
-static bool
-is_out_of_reach(const struct journal *self, const struct watched_folder *folder)
-{
-    return watcher_state_of(self, folder) != WATCHER_ALIVE ||
-        (*folder->trouble && folder->code == HEALTH_FOLDER_UNREADABLE);
-}
-
-static bool
-is_absent_now(const struct journal *self, const struct watched_folder *folder)
-{
-    const bool may_lack_files =
-        folder->code != HEALTH_FOLDER_POLLED && folder->code != HEALTH_FOLDER_FAILING;
-
-    return is_out_of_reach(self, folder) || (*folder->trouble && may_lack_files);
-}
-
-uint64_t
-folder_present_since_ns(const struct journal *self, const char *path)
-{
-    const struct watched_folder *folder = find_by_file(self, path);
-
-    if (!folder)
-        return 0;
-    return is_absent_now(self, folder) ? FOLDER_IS_ABSENT : folder->back_ns;
-}
-
 bool
-folder_has_all_files(struct journal *self, const char *path)
+folder_has_all_files(struct journal *self, const char *top)
 {
-    const struct watched_folder *folder = find_by_file(self, path);
+    const struct watched_folder *folder = find(self->health->folders, view_of(top));
 
     return folder && watcher_state_of(self, folder) == WATCHER_ALIVE && folder->is_local &&
         folder->has_compared && folder->held == 0 &&
@@ -587,11 +552,6 @@ static void
 take_report(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m, bool is_new)
 {
-    const enum health_code old_code = folder->code;
-    const bool was_absent = is_absent_now(self, folder);
-
-    if (is_out_of_reach(self, folder))
-        folder->back_ns = clock_wall_ns();
     folder->watcher = m->watcher;
     folder->alive_until_ms = m->ends ? 0 : journal_listening_ms(self) + FOLDER_SILENCE_MS;
     folder->expected_ms = m->ends ? journal_listening_ms(self) + RESTART_MS : 0;
@@ -601,8 +561,8 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->is_unplugged = !is_new && m->is_unplugged;
     folder->has_compared = !is_new && m->has_compared;
     folder->is_local = !folder->conf->is_external || m->machine == folder_this_machine();
-    if (was_absent && (!is_absent_now(self, folder) || folder->code != old_code))
-        feeds_retry_placeholders(self, folder->path);
+    feeds_note_folder(self, folder->path, folder->alive_until_ms,
+        *folder->trouble ? folder->code : HEALTH_CODES);
     folder->held = is_new ? 0 : m->held;
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",

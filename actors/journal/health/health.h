@@ -30,14 +30,8 @@ void folders_note_stop(struct journal *);
 void folders_resume(struct journal *);
 /* Return since when a watched folder lags, for OFFERED: a time, FOLDER_NEVER_CURRENT, or 0. */
 uint64_t folders_lag_ns(const struct journal *);
-/*
- * Return since when the path's folder can supply its files; 0 if it has none. FOLDER_IS_ABSENT: not
- * at present, and the verdict says why.
- */
-#define FOLDER_IS_ABSENT UINT64_MAX
-uint64_t folder_present_since_ns(const struct journal *, const char *path);
-/* Return true if its watcher serves, has compared it and holds nothing back, without an alarm. */
-bool folder_has_all_files(struct journal *, const char *path);
+/* Return true if a folder's watcher serves, has compared it and holds nothing back, without an alarm. */
+bool folder_has_all_files(struct journal *, const char *top);
 void metrics_note_replayed(struct journal *);
 void metrics_note_checkpoint(struct journal *, uint64_t duration_ns);
 uint64_t assessments_answer(struct journal *); /* returns the next due time */

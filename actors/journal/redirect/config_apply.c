@@ -39,7 +39,6 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/state.h"
-#include "actors/journal/health/health.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "backends/encrypted/encrypted.h"
@@ -556,7 +555,7 @@ check_difference(struct journal *self, const char *path, const struct catalog_ro
 static void
 check_misplaced_placeholder(struct journal *self, const char *path)
 {
-    if (folder_has_all_files(self, path))
+    if (feeds_folder_is_healthy(self, path))
         note_misplaced(self);
     else
         postpone(self->config_apply, path, CAUSE_NOT_FOUND);
