@@ -36,11 +36,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-/*
- * Each prefix is followed by the path of the folder's copy; BASELINE also by that of each mount. The
- * nodes of a cluster share the numbers.
- */
-#define BASELINE "folder:baseline:"
+/* Each prefix is followed by the path of the folder's copy. The nodes of a cluster share the numbers. */
 #define CONFIRMED "folder:excludes:"
 #define INTACT "folder:intact:"   /* `current_ns`, while the folder is unreadable */
 #define KNOWN "folder:known:"     /* 1: the catalog may have state of this folder */
@@ -55,7 +51,7 @@ enum { LAG_MS = 60000 };    /* a shorter lag is ordinary work, and changes no ma
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
-    char *path, *baseline_key;
+    char *path;
     uint64_t excludes_digest;
     struct alarm *alarm;
     struct version_gap version_gap;
@@ -98,73 +94,13 @@ find(struct watched_folder *list, struct view path)
     return list;
 }
 
-/* ---- the baseline ------------------------------------------------------------------------------ */
-
-struct baseline_lines {
-    struct catalog *catalog;
-    const char *key;
-    struct bytes *text; /* NULL: clear the numbers */
-};
-
-/* Convert an identity to its stored form, and back. After a recovery, the result fits no directory. */
-static uint64_t
-bind_to_recoveries(struct catalog *catalog, uint64_t identity)
-{
-    return identity ^ journal_count_recoveries(catalog);
-}
-
-static void
-visit_identity(void *context, const char *rest)
-{
-    const struct baseline_lines *self = context;
-    char *name, *line;
-
-    if (*rest && *rest != '/') /* another folder, whose name begins like ours */
-        return;
-    name = memory_print("%s%s", self->key, rest);
-    line = memory_print(FOLDER_BASELINE_LINE,
-        bind_to_recoveries(self->catalog, catalog_number(self->catalog, name)),
-        rest + (*rest == '/'));
-    if (self->text)
-        bytes_add_text(self->text, line);
-    else
-        catalog_note_number(self->catalog, name, 0);
-    free(line);
-    free(name);
-}
-
-static void
-visit_baseline(struct journal *self, const struct watched_folder *folder, struct bytes *text)
-{
-    catalog_numbers(self->catalog, folder->baseline_key, visit_identity,
-        &(struct baseline_lines){ self->catalog, folder->baseline_key, text });
-}
-
-static void
-save_baseline(struct journal *self, const struct watched_folder *folder, struct view lines)
-{
-    char *text = view_dup(lines), *rest = text;
-    const char *path;
-    uint64_t identity;
-
-    visit_baseline(self, folder, NULL);
-    while (folder_baseline_next(&rest, &identity, &path)) {
-        char *name = memory_print("%s%s%s", folder->baseline_key, *path ? "/" : "", path);
-
-        catalog_note_number(self->catalog, name, bind_to_recoveries(self->catalog, identity));
-        free(name);
-    }
-    journal_commit_soon(self); /* else a crash would hold the folder's next changes */
-    free(text);
-}
-
 /* ---- the excludes ------------------------------------------------------------------------------ */
 
 static bool
 are_excludes_confirmed(struct journal *self, const struct watched_folder *folder)
 {
     return journal_folder_number(self, CONFIRMED, folder->path) ==
-        bind_to_recoveries(self->catalog, folder->excludes_digest);
+        folder_bind_to_recoveries(self->catalog, folder->excludes_digest);
 }
 
 static void
@@ -173,7 +109,7 @@ confirm_excludes(struct journal *self, const struct watched_folder *folder)
     if (are_excludes_confirmed(self, folder))
         return;
     journal_note_folder_number(self, CONFIRMED, folder->path,
-        bind_to_recoveries(self->catalog, folder->excludes_digest));
+        folder_bind_to_recoveries(self->catalog, folder->excludes_digest));
     journal_commit_soon(self);
 }
 
@@ -234,7 +170,6 @@ folder_new(struct journal *self, const char *path)
     struct watched_folder *folder = memory_new(sizeof *folder);
 
     folder->path = memory_print("%s", path);
-    folder->baseline_key = memory_print(BASELINE "%s", path);
     folder->alarm = alarm_new(self, folder->path);
     folder->expected_ms = journal_listening_ms(self) + FOLDER_SILENCE_MS;
     return folder;
@@ -247,7 +182,6 @@ free_list(struct journal *self, struct watched_folder *folder)
         next = folder->next;
         alarm_free(self, &folder->alarm);
         free(folder->path);
-        free(folder->baseline_key);
         free(folder);
     }
 }
@@ -273,7 +207,7 @@ forget_if_removed(struct journal *self, const char *known_path)
     if (find(self->health->folders, view_of(known_path)))
         return;
     folder = folder_new(self, known_path);
-    visit_baseline(self, folder, NULL);
+    folder_baseline_visit(self, folder->path, NULL);
     journal_note_folder_number(self, CONFIRMED, folder->path, 0);
     journal_note_folder_number(self, MACHINE, folder->path, 0);
     folder_away_forget(self, folder->path);
@@ -589,7 +523,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     if (m->confirmed == folder->excludes_digest)
         confirm_excludes(self, folder);
     if (m->baseline.length > 0)
-        save_baseline(self, folder, m->baseline);
+        folder_baseline_save(self, folder->path, m->baseline);
 }
 
 static void
@@ -599,7 +533,7 @@ pack_for_watcher(struct journal *self, struct watched_folder *folder,
     struct bytes baseline = { NULL, 0, 0 }, missing = { NULL, 0, 0 };
 
     if (is_new)
-        visit_baseline(self, folder, &baseline);
+        folder_baseline_visit(self, folder->path, &baseline);
     else if (m->is_idle)
         folder_list_missing(self, folder->path, &folder->missing_after, &missing);
     pack_folder(self, folder,

@@ -11,6 +11,7 @@
  *     coverage.c         files that no backup gets
  *     writable.c         does the primary take writes?
  *     folders.c          watched folders: reports, orders and problems
+ *     folder_baseline.c  remembers the directory and the mounts that their copy belongs to
  *     folder_away.c      excuses an absent folder for its away_days
  *     folder_versions.c  finds their files of which no backup keeps versions
  *     folder_missing.c   finds their files whose content is lost

@@ -62,6 +62,13 @@ void folders_close(struct journal *);
  */
 void folder_list_missing(struct journal *, const char *top, uint64_t *after, struct bytes *paths);
 
+/* folder_baseline.c */
+/* Append the lines of the baseline to the text. With NULL, forget them. */
+void folder_baseline_visit(struct journal *, const char *top, struct bytes *text);
+void folder_baseline_save(struct journal *, const char *top, struct view lines);
+/* Convert an identity to its stored form, and back. After a recovery, the result fits no directory. */
+uint64_t folder_bind_to_recoveries(struct catalog *, uint64_t identity);
+
 /* folder_only.c. Zero the struct at first. */
 struct only_copies {
     struct file_count files;
