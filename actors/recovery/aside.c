@@ -53,7 +53,7 @@ set_aside(struct recovery_run *self, struct fiber *fiber, const char *path,
 static enum outcome
 set_file_aside(struct recovery_run *self, struct walk *walk, struct report *report)
 {
-    return walk->entry.is_directory
+    return walk->entry.is_directory || walk->entry.is_placeholder
         ? DONE
         : set_aside(self, walk->fiber, walk->path, &walk->entry, report);
 }
@@ -76,7 +76,7 @@ aside_make_way(struct recovery_run *self, struct fiber *fiber, const char *path,
 
     /* A name aside follows from the version, so it can only hold an earlier attempt's copy. */
     if (self->destination->extraction || path_is_internal(view_of(path)) ||
-        !destination_has(self, fiber, &here)) {
+        !destination_has(self, fiber, &here) || here.entry.is_placeholder) {
         *report = self->report;
         return self->outcome;
     }

@@ -198,7 +198,8 @@ recovery_leftover_rule(const struct recovery_destination *destination, bool is_e
 bool
 recovery_is_complete(const uint64_t notes[NOTE_KINDS])
 {
-    return notes[NOTE_MISSING] == 0 && notes[NOTE_OLDER] == 0 && notes[NOTE_UNCERTAIN] == 0;
+    return notes[NOTE_MISSING] == 0 && notes[NOTE_OLDER] == 0 && notes[NOTE_UNFILLED] == 0 &&
+        notes[NOTE_UNCERTAIN] == 0;
 }
 
 bool

@@ -10,6 +10,7 @@
  *     a file that no row knows            stays, and is reported; --consistent sets it aside
  *     nothing, and the file is redirected the content is verified, and stays on its backup
  *
+ * placeholders.c decides about the large files of a folder without a second copy.
  * The next start scans the primary, and hides the rows without a file (journal/replay/rebuild.c).
  * A promotion differs: see in_place.c.
  */
@@ -89,6 +90,26 @@ has_other_workspace(const struct recovery_run *self)
     return !place->is_empty && found[0] && wanted[0] && strcmp(found, wanted) != 0;
 }
 
+static enum outcome
+check_space(struct recovery_run *self, uint64_t needed_bytes, struct report *report)
+{
+    const struct recovery_destination *destination = self->destination;
+    struct space space;
+
+    if (!(destination->kind->traits & HAS_NO_NETWORK) ||
+        destination->kind->space(self->sources[SOURCE_PRIMARY].place.backend, &space, report) !=
+            DONE)
+        return DONE;
+    if (!destination->place.is_empty)
+        return placeholders_check_space(self, space.free_bytes, report);
+    if (!limits_may_fit(self, needed_bytes, space.free_bytes))
+        return report_set(report, REFUSED, CAUSE_NO_SPACE,
+            "the files need %" PRIu64 " MiB, and there is room for %" PRIu64 " MiB at %.200s",
+            (needed_bytes >> 20) + 1, space.free_bytes >> 20, destination->args.place);
+    return placeholders_check_space(self, space.free_bytes - MIN(needed_bytes, space.free_bytes),
+        report);
+}
+
 /* Open the primary. Refuse the files of another workspace, and a disk that is too small. */
 enum outcome
 destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct report *report)
@@ -96,9 +117,6 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
     struct recovery_destination *destination = self->destination;
     struct recovery_source *primary = &self->sources[SOURCE_PRIMARY];
     struct backend_args args = destination->args;
-    const bool is_empty_disk =
-        destination->place.is_empty && (destination->kind->traits & HAS_NO_NETWORK);
-    struct space space;
     enum outcome outcome;
 
     assert(!primary->place.backend && (self->base || !destination->is_consistent));
@@ -120,12 +138,8 @@ destination_begin(struct recovery_run *self, uint64_t needed_bytes, struct repor
                                : outcome;
     }
     outcome = destination->kind->open(&primary->place.backend, &args, report);
-    if (outcome == DONE && is_empty_disk &&
-        destination->kind->space(primary->place.backend, &space, report) == DONE &&
-        !limits_may_fit(self, needed_bytes, space.free_bytes))
-        return report_set(report, REFUSED, CAUSE_NO_SPACE,
-            "the files need %" PRIu64 " MiB, and there is room for %" PRIu64 " MiB at %.200s",
-            (needed_bytes >> 20) + 1, space.free_bytes >> 20, args.place);
+    if (outcome == DONE)
+        outcome = check_space(self, needed_bytes, report);
     return outcome == DONE ? destination->begin(destination, report) : outcome;
 }
 
@@ -382,9 +396,11 @@ keeps_other_file(struct attempt *attempt, const struct lookup *here)
     if (run->rejoins && !is_exact(run, attempt->path))
         return adopted_keeps_file(attempt, &here->entry);
     if (!recovery_has_unknown_writes(run->destination) || is_exact(run, attempt->path) ||
-        precedes_fork(attempt, &here->entry))
+        precedes_fork(attempt, &here->entry) || placeholder_is_right(attempt, here))
         return false;
-    outcome = blocking_read(run_primary(run, attempt->fiber), &first, &report);
+    outcome = here->entry.is_placeholder
+        ? DONE
+        : blocking_read(run_primary(run, attempt->fiber), &first, &report);
     return recovery_keeps_other_file(run->destination,
         &(struct other_file_facts){ .version_seq = attempt->version->seq,
             .version_mtime_ns = attempt->version->mtime_ns,
@@ -451,7 +467,10 @@ static bool
 put_on_primary(struct attempt *attempt)
 {
     struct attributes attributes = { .length = 0 };
-    struct lookup here = { .path = attempt->path, .attributes = &attributes };
+    struct placeholder placeholder = { .size = 0 };
+    struct lookup here = { .path = attempt->path,
+        .attributes = &attributes,
+        .placeholder = &placeholder };
     const bool is_occupied = destination_has(attempt->run, attempt->fiber, &here);
     uint64_t content_id = NO_CONTENT_ID;
 
@@ -471,13 +490,15 @@ put_on_primary(struct attempt *attempt)
         destination_remove_row(attempt->run, attempt->path);
         return true;
     } else {
-        attempt->writes = true;
-        if (!fetch_anywhere(attempt))
+        attempt->writes = !placeholder_put(attempt, &here);
+        if (attempt->writes && !fetch_anywhere(attempt) &&
+            !placeholder_keep_unfilled(attempt, &here))
             return false;
         note_redirect(attempt, ON_PRIMARY, NO_CONTENT_ID);
     }
     if (attempt->run->rejoins && !is_occupied)
-        summary_note(attempt->run, attempt->writes ? NOTE_ADDED : NOTE_ADDED_REDIRECTED,
+        summary_note(attempt->run,
+            attempt->writes || attempt->row.is_placeholder ? NOTE_ADDED : NOTE_ADDED_REDIRECTED,
             attempt->path, NULL);
     catalog_finding_delete(attempt->run->destination->catalog, 0, attempt->path);
     put_row(attempt, &attempt->row);
@@ -622,6 +643,7 @@ destination_put_missing(struct attempt *attempt)
         attempt_fill_row(attempt);
         row = attempt->row;
     }
+    row.is_placeholder = false; /* or a repair would write one that nothing can fill */
     row.is_uncertain = action == MISSING_KEEP_UNCERTAIN_ROW;
     put_row(attempt, &row);
 }
@@ -658,7 +680,8 @@ handle_leftover(struct recovery_run *self, struct walk *walk, struct report *rep
     if (rule == LEFTOVERS_STAY ||
         (rule == LEFTOVERS_ASIDE_IF_LISTED && !inventory_lists(self->inventory, walk->path))) {
         if (!walk->entry.is_directory) {
-            summary_note(self, NOTE_UNKNOWN, walk->path, NULL);
+            summary_note(self, walk->entry.is_placeholder ? NOTE_UNFILLED : NOTE_UNKNOWN,
+                walk->path, NULL);
             self->summary.found.files++;
             self->summary.found.bytes += walk->entry.size;
         }
@@ -738,7 +761,8 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
      * Test: the_recovery_keeps_writes_that_no_backup_has_also_if_it_is_repeated, in
      * lost_catalog_story.py.
      */
-    if (outcome == DONE && self->summary.counts[NOTE_UNKNOWN] == 0)
+    if (outcome == DONE &&
+        self->summary.counts[NOTE_UNKNOWN] + self->summary.counts[NOTE_UNFILLED] == 0)
         outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
             report);
     destination->is_complete = recovery_is_complete(self->summary.counts);

@@ -82,6 +82,22 @@ attempt_fill_row(struct attempt *attempt)
     take_row_attributes(attempt, version->attributes);
 }
 
+/* This fails under a retired key, which is rare enough that we simply read the file. */
+bool
+attempt_learn_hash(struct attempt *attempt, const struct item *item)
+{
+    struct keys *keys = attempt->run->conf->keys;
+    uint8_t hash[CONTENT_HASH_BYTES];
+
+    content_hash_from(hash, item->row.hash);
+    if (keys &&
+        (mac_of_row(keys, &item->row) != item->row.mac || copy_is_plain(&item->copy) ||
+            !form_decrypt_hash(keys, attempt->path, hash)))
+        return false;
+    memcpy(attempt->row.hash, hash, sizeof hash);
+    return true;
+}
+
 /* ---- one copy ------------------------------------------------------------------------------ */
 
 /*

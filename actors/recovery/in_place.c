@@ -11,8 +11,6 @@
  */
 #include "actors/recovery/recovery_internal.h"
 
-#include "actors/encryption/form.h"
-#include "actors/encryption/mac.h"
 #include "actors/journal/notes.h"
 #include "backends/place/aside.h"
 #include "backends/request.h"
@@ -112,6 +110,8 @@ note_entry(struct recovery_run *self, struct walk *walk, struct report *report)
         return report_set(report, REFUSED, CAUSE_CONFLICT,
             "%.200s also has files that are not the primary's, such as %s. Move them away first",
             self->destination->args.place, path_excerpt(walk->path + 1).text);
+    if (walk->entry.is_placeholder) /* from its time as the primary */
+        return DONE;
     self->stored_bytes += walk->entry.is_directory ? 0 : walk->entry.size;
     inventory_add_entry(self->inventory, walk->path, &walk->entry);
     *report = self->report;
@@ -194,25 +194,6 @@ is_as_recorded(const struct item *item, const struct message_item *version,
         mtime_is_near(entry->mtime_ns, copy_mtime_ns(version->mtime_ns));
 }
 
-/*
- * Get the plain hash from the row. That fails under a retired key, which is rare enough that we
- * simply read the file.
- */
-static bool
-learn_hash(struct attempt *attempt, const struct item *item)
-{
-    struct keys *keys = attempt->run->conf->keys;
-    uint8_t hash[CONTENT_HASH_BYTES];
-
-    content_hash_from(hash, item->row.hash);
-    if (keys &&
-        (mac_of_row(keys, &item->row) != item->row.mac || copy_is_plain(&item->copy) ||
-            !form_decrypt_hash(keys, attempt->path, hash)))
-        return false;
-    memcpy(attempt->row.hash, hash, sizeof hash);
-    return true;
-}
-
 bool
 in_place_is_trusted(struct attempt *attempt)
 {
@@ -228,7 +209,7 @@ in_place_is_trusted(struct attempt *attempt)
     if (is_trusted && version->kind == MKDIR)
         is_trusted = entry.is_directory;
     else if (is_trusted)
-        is_trusted = is_as_recorded(&item, version, &entry) && learn_hash(attempt, &item);
+        is_trusted = is_as_recorded(&item, version, &entry) && attempt_learn_hash(attempt, &item);
     item_fini(&item);
     return is_trusted;
 }

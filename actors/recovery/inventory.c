@@ -370,8 +370,11 @@ inventory_get_entry(struct inventory *self, const char *path, struct entry *entr
 static bool
 needs_space(const struct inventory *self, sqlite3_stmt *row, uint64_t size)
 {
+    const char *path = column_text(row, 0);
+
     return sqlite3_column_int(row, 2) == COPY_RECORDED &&
-        !rules_redirect_targets(self->run->conf, column_text(row, 0), size);
+        !rules_redirect_targets(self->run->conf, path, size) &&
+        !placeholder_is_wanted(self->run, path, size);
 }
 
 uint64_t

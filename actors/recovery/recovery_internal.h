@@ -16,6 +16,7 @@
  *     choice.c       chooses the version of one path
  *     fetch.c        finds and verifies content
  *     destination.c  writes the primary and its rows
+ *     placeholders.c leaves the large files of a folder without a copy on their backups
  *     aside.c        keeps the files that make way
  *     unreplicated.c keeps and reports the answered writes that we pass over
  *     stages.c       finds such writes in the stages of a primary
@@ -175,6 +176,7 @@ enum note_kind {
     NOTE_UNREACHABLE,
     NOTE_MISSING,
     NOTE_OLDER,
+    NOTE_UNFILLED,
     NOTE_UNCERTAIN,
     NOTE_OCCUPIED,
     NOTE_PARTIAL,
@@ -555,6 +557,8 @@ bool fetch_kept(struct attempt *, unsigned source);
 bool fetch_anywhere(struct attempt *);
 bool attempt_has_recorded_copy(const struct attempt *);
 void attempt_fill_row(struct attempt *); /* sets the row from the version */
+/* Take the row's plain hash from a manifest's item, without reading the file. False: read it. */
+bool attempt_learn_hash(struct attempt *, const struct item *);
 
 /* destination.c */
 enum outcome destination_begin(struct recovery_run *, uint64_t needed_bytes, struct report *);
@@ -570,8 +574,18 @@ typedef enum outcome walk_callback(struct recovery_run *, struct walk *, struct 
 enum outcome destination_walk(struct recovery_run *, struct blocking, const char *path,
     walk_callback *, struct report *);
 
+/* placeholders.c. `here` is the lookup of the attempt's path on the primary, with its placeholder. */
+bool placeholder_is_wanted(const struct recovery_run *, const char *path, uint64_t size);
+bool placeholder_is_right(const struct attempt *, const struct lookup *here);
+/* Write a placeholder and return true, if one is wanted and a backup will keep the content. */
+bool placeholder_put(struct attempt *, const struct lookup *here);
+/* No source has the content. Return true if the primary keeps a placeholder of it. */
+bool placeholder_keep_unfilled(struct attempt *, const struct lookup *here);
+/* Refuse an earlier time whose versions can get no placeholders, and do not fit. */
+enum outcome placeholders_check_space(struct recovery_run *, uint64_t room_bytes, struct report *);
+
 /* aside.c */
-/* Set aside whatever lies at the path. */
+/* Set aside whatever lies at the path, except for placeholders, which have no content. */
 enum outcome aside_make_way(struct recovery_run *, struct fiber *, const char *path,
     struct report *);
 /* Copy the attempt's version to this name. Returns false if it is not found, or is refused. */

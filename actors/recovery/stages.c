@@ -158,8 +158,8 @@ find_origin(const struct stage_search *search, struct stages *all, const struct 
     const char *number = stage->path + sizeof STAGE_DIRECTORY;
     const char *listed = find_in_list(&all->list, number);
 
-    if (stage->entry.is_directory || number[strspn(number, "0123456789abcdef")] != '\0' ||
-        has_name_in_tree(stored, all, stage))
+    if (stage->entry.is_directory || stage->entry.is_placeholder ||
+        number[strspn(number, "0123456789abcdef")] != '\0' || has_name_in_tree(stored, all, stage))
         return NULL;
     if (!listed)
         return make_up_path(stored, search->keys, stage);

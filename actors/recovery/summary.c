@@ -31,6 +31,9 @@ static const struct {
     [NOTE_KEY] = { "key", "put your copy of the root key back before the server stops" },
     [NOTE_MISSING] = { "missing", "none of the backups that were read has an intact copy" },
     [NOTE_OLDER] = { "older", "only an older version is intact" },
+    [NOTE_UNFILLED] = { "unfilled",
+        "the primary has only placeholders of these files, and none of the backups that were read "
+        "has them. Only their watched folder may still have the content" },
     [NOTE_UNCERTAIN] = { "uncertain", "may have had a version at that time that no backup has" },
     [NOTE_OCCUPIED] = { "occupied",
         "the directory has something else here, which stays. To get the backup's version, move it "

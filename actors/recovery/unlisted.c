@@ -50,6 +50,8 @@ handle_primary_entry(struct recovery_run *self, struct recovery_source *source,
 {
     if (step == WALK_DENIED)
         summary_note(self, NOTE_MISSING, walk->path, walk->report.text);
+    else if (walk->entry.is_placeholder)
+        summary_note(self, NOTE_UNFILLED, walk->path, NULL);
     else if (walk->entry.is_directory)
         source_add_row(self, source,
             (struct message_item){ .path = view_of(walk->path),
@@ -99,15 +101,19 @@ needs_search(const struct recovery_run *self, const struct recovery_source *sour
     return true;
 }
 
-/* Open a primary's bucket ourselves, because a backup actor does not say that a listing is partial. */
+/*
+ * Open a primary ourselves, because a backup actor does not say that a bucket's listing is partial,
+ * and sees no placeholders on a disk.
+ */
 static enum outcome
-open_bucket(const struct recovery_run *self, const struct conf_backend *primary,
+open_primary(const struct recovery_run *self, const struct conf_backend *primary,
     struct blocking *place, struct report *report)
 {
     const struct backend_args args = { .name = primary->name,
         .place = primary->place,
         .bucket = primary->bucket,
         .pool = host_pool(self->host),
+        .is_primary = !primary->bucket,
         .is_reader = true };
 
     place->kind = place_kind(primary->kind);
@@ -119,20 +125,20 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
 {
     struct recovery_source *source = arg;
     const struct recovery_run *self = run;
-    const bool is_direct = run_reads_primary(self) && source->backup->bucket;
+    const bool is_direct = run_reads_primary(self);
     struct blocking place = source->place;
     bool has_left_out = false;
     struct walk walk;
 
     if (!needs_search(self, source))
         return DONE;
-    if (is_direct && open_bucket(self, source->backup, &place, report) != DONE)
+    if (is_direct && open_primary(self, source->backup, &place, report) != DONE)
         return RETRY;
     walk_init(&walk, place.kind, place.backend, "/");
     walk.fiber = fiber;
     walk.reports_denied = walk.reads_ahead = true;
     for (enum walk_step step = walk_next(&walk); step < WALK_OVER; step = walk_next(&walk)) {
-        if (run_reads_primary(self) && run_covers(self, walk.path))
+        if (is_direct && run_covers(self, walk.path))
             handle_primary_entry(run, source, &walk, step);
         else if (step == WALK_DENIED || source_is_foreign(&walk) || !run_covers(self, walk.path))
             walk_prune(&walk);

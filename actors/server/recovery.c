@@ -613,6 +613,34 @@ advise_room(const struct offline_recovery *self, struct report *report)
             : "");
 }
 
+/* If earlier versions do not fit, say how a folder without a second copy gets them. False: there is none. */
+static bool
+advise_restore(const struct offline_recovery *self, struct report *report)
+{
+    const struct conf *conf = self->server.conf;
+    const struct conf_folder *folder = conf->folders, *end = folder + conf->folder_count;
+    struct recovery_options newest = *self->options;
+    const struct report full = *report;
+    char time[MOMENT_BYTES], *command;
+
+    while (folder < end && !conf_takes_placeholders(conf, folder))
+        folder++;
+    if (folder == end || newest.at_ns == 0 || newest.extraction)
+        return false;
+    newest.at_ns = 0;
+    newest.overwrites = newest.is_consistent = false;
+    command = print_command(&newest);
+    report_set(report, REFUSED, full.cause,
+        "%.130s. " ADVICE "Recover the newest files instead: " CMD "%s" CMD_END
+        ". Then start the server, and set %s back: " CMD
+        "knarr restore %s --at %s --overwrite%s" CMD_END,
+        full.text, command, conf->folder_count > 1 ? "each folder" : "the folder",
+        shell_word(folder->path).text, moment_print(self->options->at_ns, time),
+        self->options->is_consistent ? " --consistent" : "");
+    free(command);
+    return true;
+}
+
 enum outcome
 serve_recovery(struct conf *conf, struct recovery_options *options, struct report *report)
 {
@@ -650,7 +678,8 @@ serve_recovery(struct conf *conf, struct recovery_options *options, struct repor
         outcome = run(self, report);
     if (self->awaits_fence && prepare_second_run(self, report) == DONE)
         outcome = run(self, report);
-    if (outcome != DONE && report->cause == CAUSE_NO_SPACE && fills_old_primary(self))
+    if (outcome != DONE && report->cause == CAUSE_NO_SPACE && !advise_restore(self, report) &&
+        fills_old_primary(self))
         advise_room(self, report);
     stop(self);
     free(self);

@@ -112,10 +112,11 @@ text_of(const json_t *folder, const char *key)
 static void
 add_folder(struct recovery *self, const json_t *old)
 {
-    char *value = edit_literal(json_pack("{s:s, s:s, s:O*, s:b}", "path", text_of(old, "path"),
-                                   "uri", text_of(old, "uri"), "exclude",
-                                   json_object_get(old, "exclude"), "external", true),
-        0);
+    char *value =
+        edit_literal(json_pack("{s:s, s:s, s:O*, s:O*, s:b}", "path", text_of(old, "path"), "uri",
+                         text_of(old, "uri"), "exclude", json_object_get(old, "exclude"), "copy",
+                         json_object_get(old, "copy"), "external", true),
+            0);
     char *text = memory_print("%s", self->text);
     struct conf *conf = NULL;
     struct report ignored;
