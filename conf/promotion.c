@@ -182,6 +182,22 @@ set_primary(char **text, const struct conf *conf, const struct conf_backend *bac
     return outcome;
 }
 
+/* The backup has real files, and no other backup may remain to fill placeholders. */
+static enum outcome
+give_folders_copies(char **text, const struct conf *conf, struct report *report)
+{
+    enum outcome outcome = DONE;
+
+    for (size_t i = 0; i < conf->folder_count && outcome == DONE; i++) {
+        char *key = memory_print(AGFS ".knarr.folders[%zu].copy", i);
+
+        if (!conf->folders[i].has_copy)
+            outcome = edit_text(text, key, NULL, report);
+        free(key);
+    }
+    return outcome;
+}
+
 enum outcome
 conf_edit_promotion(char **text, const struct conf *conf, const char *name, const char *old_name,
     struct report *report)
@@ -193,6 +209,8 @@ conf_edit_promotion(char **text, const struct conf *conf, const char *name, cons
 
     if (outcome == DONE)
         outcome = edit_text(text, key, item, report);
+    if (outcome == DONE)
+        outcome = give_folders_copies(text, conf, report);
     free(item);
     free(key);
     return outcome;

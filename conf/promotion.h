@@ -22,7 +22,7 @@ enum outcome conf_check_promotion(const struct conf *, const char *backup, bool 
 /*
  * Change *text, from which the configuration was read, so that the backup is the primary. The old
  * primary takes the backup's position under `old_name`; with NULL, it is left out. Variables in the
- * settings of a bucket stay variables.
+ * settings of a bucket stay variables. Every watched folder gets its second copy.
  */
 enum outcome conf_edit_promotion(char **text, const struct conf *, const char *backup,
     const char *old_name, struct report *);

@@ -235,6 +235,8 @@ void catalog_reach(struct catalog *, uint64_t position); /* raises the head and 
 
 /* Record that the row's object has this ETag, and is right now. Each catalog_row_put() forgets that. */
 void catalog_row_note_etag(struct catalog *, const char *path, uint64_t etag);
+/* Record that the primary has no placeholder any more. The rows keep their positions. */
+void catalog_forget_placeholders(struct catalog *);
 /* Give the row a predecessor that this catalog has not seen, unless it knows a later one. */
 void catalog_row_note_previous(struct catalog *, const char *path, uint64_t previous_seq);
 void catalog_row_delete(struct catalog *, const char *path); /* without a tombstone */

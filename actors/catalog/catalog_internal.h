@@ -77,6 +77,8 @@ enum { FLAG_APPEND = 1, FLAG_PLACEHOLDER = 2 };
         "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"   \
         " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1), NULL, NULL)")       \
     STATEMENT(FILE_NOTE_ETAG, "UPDATE file SET etag = ?2, checked_s = ?3 WHERE path = ?1")         \
+    STATEMENT(FILE_FORGET_PLACEHOLDERS,                                                            \
+        "UPDATE file SET is_append = is_append - " PLACEHOLDER_BIT " WHERE " PLACEHOLDER_BIT)      \
     STATEMENT(FILE_NOTE_PREVIOUS,                                                                  \
         "UPDATE file SET previous_seq = ?2 WHERE path = ?1"                                        \
         " AND (ifnull(previous_seq, 0) = 0 OR previous_seq < ?2)")                                 \

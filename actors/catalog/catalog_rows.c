@@ -244,6 +244,12 @@ catalog_row_note_etag(struct catalog *self, const char *path, uint64_t etag)
 }
 
 void
+catalog_forget_placeholders(struct catalog *self)
+{
+    catalog_run_or_break(self, catalog_begin(self, FILE_FORGET_PLACEHOLDERS));
+}
+
+void
 catalog_row_note_previous(struct catalog *self, const char *path, uint64_t previous_seq)
 {
     sqlite3_stmt *statement = catalog_begin(self, FILE_NOTE_PREVIOUS);

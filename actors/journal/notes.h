@@ -109,7 +109,7 @@ void journal_note_intact(struct catalog *, const char *place_id);
 enum outcome journal_note_promoted(struct catalog *, const char *place_id, struct report *);
 /* End the pause of that place, or it would be paused again when it next becomes a backup. */
 void journal_end_pause(struct catalog *, const char *place_id);
-/* After a planned promotion, the former primary becomes a backup of `conf`. */
+/* After a planned promotion, the former primary becomes this backup of `conf`; or with NULL, none. */
 enum outcome journal_note_demoted(struct catalog *, const struct conf *,
     const struct conf_backend *, const char *place_id, struct report *);
 /* Like journal_expect_recovered(), but the rows are complete, so the next start scans nothing. */

@@ -369,6 +369,7 @@ journal_note_promoted(struct catalog *catalog, const char *place_id, struct repo
     struct catalog_backup row = row_of_place(catalog, place_id);
 
     clear_findings(catalog, 0);
+    catalog_forget_placeholders(catalog);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
     journal_note_refusals(catalog, false);
     journal_outdate_maps(catalog);
@@ -422,6 +423,8 @@ journal_note_demoted(struct catalog *catalog, const struct conf *conf,
     while (catalog_redirected_files(catalog, OPEN_REDIRECTED, release.last_id, PAGE_FILES,
                release_file, &release) == PAGE_FILES)
         ;
+    if (!backup)
+        return DONE;
     while (catalog_backup_find(catalog, backup->name, &row))
         if (journal_retire_disk(catalog, &row, report) != DONE)
             return REFUSED;

@@ -193,8 +193,8 @@ promotion_lock(const struct conf *conf, const struct conf_backend *backup,
 /* ---- the swap -------------------------------------------------------------------------------- */
 
 struct swap {
-    const struct conf *conf; /* the new one */
-    const struct conf_backend *old;
+    const struct conf *conf;        /* the new one */
+    const struct conf_backend *old; /* NULL: the old primary does not become a backup */
     struct workspace *workspace;
     struct known_primary known;
     struct place place; /* of the new primary */
@@ -280,9 +280,9 @@ static enum outcome
 swap_roles(const struct conf *conf, struct workspace *workspace, const struct promotion *promotion,
     bool is_old_lost, struct report *report)
 {
-    struct swap self = { conf, place_find_backup(conf, promotion->old_name, report),
+    struct swap self = { conf, conf_find_backup(conf, promotion->old_name),
         .workspace = workspace };
-    enum outcome outcome = self.old ? inspect(conf, &conf->primary, &self.place, report) : REFUSED;
+    enum outcome outcome = inspect(conf, &conf->primary, &self.place, report);
 
     if (outcome == DONE)
         outcome = primary_load_known(conf, workspace, &self.known, report);
@@ -290,7 +290,7 @@ swap_roles(const struct conf *conf, struct workspace *workspace, const struct pr
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s is not the backup that was being promoted", conf->primary.place);
     if (outcome == DONE && strcmp(self.known.id, self.place.marker.id) != 0) {
-        outcome = is_old_lost ? DONE : fence(&self, report);
+        outcome = is_old_lost || !self.old ? DONE : fence(&self, report);
         fault_point("promotion_fenced");
         if (outcome == DONE)
             outcome = commit_catalog(&self, promotion->backup, report);

@@ -12,7 +12,8 @@
  *
  * The record is a file in the workspace, and is closed last. No server starts while it is open.
  * The *fence* is a change of the old primary's marker. It turns that place into a backup, so an old
- * ov.conf cannot start on it.
+ * ov.conf cannot start on it. If that place is too small for a backup, the command leaves it out of
+ * ov.conf. It then gets no fence, and the catalog alone keeps a server from starting there.
  *
  * Until ov.conf changes, the server can give up: it removes the record, and starts again as it was.
  * That is why ov.conf comes so late. If it came first, a backup that cannot catch up would leave

@@ -11,17 +11,20 @@
 
 #include "actors/cluster/cluster.h"
 #include "actors/cluster/etcd.h"
+#include "backends/request.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/names/shell.h"
 #include "base/system/listener.h"
 #include "base/system/mount.h"
 #include "cli/output/text.h"
 #include "cli/setup/draft.h"
 #include "cli/setup/install.h"
+#include "cli/setup/placeholders.h"
 #include "client/backups/operate.h"
 #include "conf/invitation.h"
 #include "conf/service.h"
@@ -70,6 +73,28 @@ draft_new_text(struct first_node *self)
     return outcome;
 }
 
+/* Every node needs the files themselves, and only this one could ask the watcher. */
+static enum outcome
+check_copies(struct first_node *self)
+{
+    const struct conf *conf = self->old;
+    struct placeholders found;
+
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (!conf->folders[i].has_copy)
+            return REFUSE("a cluster needs a second copy of each watched folder. " ADVICE
+                          "First run: " CMD "knarr folder add %s --copy" CMD_END,
+                shell_word(conf->folders[i].path).text);
+    found = placeholders_measure(conf);
+    if (found.bytes > 0)
+        return REFUSE(
+            "a cluster needs the files themselves, but the primary has only a placeholder "
+            "of %s. " ADVICE "If its folder is no longer watched, add it again with --copy. "
+            "Then let the watcher send the files: " CMD "knarr wait" CMD_END,
+            path_excerpt(found.first).text);
+    return DONE;
+}
+
 static enum outcome
 take_old_text(struct first_node *self)
 {
@@ -96,7 +121,7 @@ take_old_text(struct first_node *self)
     free(self->file);
     self->file = places_absolute(self->old->file);
     self->text = memory_print("%s", self->old->text);
-    return DONE;
+    return check_copies(self);
 }
 
 /* Return the path of a new file of the server, on the heap. */

@@ -42,8 +42,16 @@ warn_of_full_disks(const char *workspace, const struct conf_backend *primary)
 static void
 print_planned(const struct promote *self, uint64_t uploads)
 {
-    text_line(stdout, "The old primary at %s becomes the backup '%s', and is read once.",
-        self->conf->primary.place, self->old_name);
+    char size[TEXT_FIELD_BYTES];
+
+    if (self->lacking_bytes > 0)
+        text_line(stdout,
+            "The old primary at %s does not become a backup, because its disk is %s too small for "
+            "the files of which it has only placeholders.",
+            self->conf->primary.place, size_text(self->lacking_bytes, size));
+    else
+        text_line(stdout, "The old primary at %s becomes the backup '%s', and is read once.",
+            self->conf->primary.place, self->old_name);
     text_line(stdout, "The catalog and the journal stay in %s, which still needs free space.",
         self->conf->workspace);
     puts("The server verifies the files first, and then restarts. Clients wait for a moment.");
@@ -183,6 +191,12 @@ preview_print(const struct promote *self, uint64_t uploads)
         print_planned(self, uploads);
     else
         print_loss(self, backup);
+    for (size_t i = 0; i < self->conf->folder_count; i++)
+        if (!self->conf->folders[i].has_copy)
+            text_line(stdout,
+                "The folder %s gets a second copy, on the new primary. Its watcher sends whatever "
+                "is missing there.",
+                self->conf->folders[i].path);
     print_versions(self, backup);
     warn_of_full_disks(self->conf->workspace, backup);
 }
@@ -208,7 +222,9 @@ preview_print_result(const struct promote *self, const struct conf *next)
         text_advice(stdout,
             "It still has versions from its time as a backup. To see their size: " CMD
             "knarr backup prune primary" CMD_END);
-    if (self->old_name)
+    if (self->old_name && !old)
+        puts("The old primary is too small for a backup, so knarr no longer uses its files.");
+    if (old)
         text_advice(stdout,
             "If you want to retire the old primary: " CMD "knarr backup remove %s" CMD_END,
             shell_word(self->old_name).text);

@@ -11,6 +11,7 @@
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
+#include "cli/setup/placeholders.h"
 #include "conf/changes.h"
 #include "conf/promotion.h"
 
@@ -52,6 +53,8 @@ check_names(const struct promote *self, struct report *report)
     if (conf_check_promotion(self->conf, self->name, self->old_name != NULL, promote_left_out(self),
             report) != DONE)
         return REFUSED;
+    if (self->lacking_bytes > 0) /* as after a loss, one backup fewer remains */
+        return conf_check_promotion(self->conf, self->name, false, 0, report);
     if (is_taken)
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
             "there is a backup '%s' already. Give the old primary another name with --old-name",
@@ -73,8 +76,8 @@ promote_draft(struct promote *self)
     self->conf = conf_hold(revision->conf);
     outcome = check_names(self, &report);
     if (outcome == DONE)
-        outcome =
-            conf_edit_promotion(&revision->text, self->conf, self->name, self->old_name, &report);
+        outcome = conf_edit_promotion(&revision->text, self->conf, self->name,
+            self->lacking_bytes > 0 ? NULL : self->old_name, &report);
     revision->code = outcome != DONE && report.cause == CAUSE_UNSUPPORTED
         ? promote_refuse(self, report.text)
         : admin_end(outcome, &report);
@@ -266,6 +269,8 @@ promote_resume(struct promote *self, const struct conf *conf, const struct promo
     if (outcome != DONE)
         return admin_end(outcome, &report);
     self->old_name = record->old_name[0] ? record->old_name : NULL;
+    if (self->old_name && !promotion_is_configured(record, conf))
+        self->lacking_bytes = placeholders_measure(conf).lacking_bytes;
     return (self->old_name ? planned_resume : loss_resume)(self, record);
 }
 
@@ -284,6 +289,7 @@ begin(struct promote *self, const struct conf *conf)
             "is for a lost primary, but the server is running"))
         return EXIT_USAGE;
     self->old_name = old_name ? old_name : FORMER_PRIMARY;
+    self->lacking_bytes = placeholders_measure(conf).lacking_bytes;
     return planned_run(self);
 }
 

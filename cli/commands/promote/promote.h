@@ -47,6 +47,7 @@ struct promote {
     const char *directory;       /* of a new workspace; or NULL */
     const char **without;        /* ends with NULL; or NULL */
     bool is_consistent;
+    uint64_t lacking_bytes;       /* if not 0, the old primary is too small to become a backup */
     struct recovery *new_machine; /* with --location; else NULL */
     bool is_confirmed;            /* the checks and the preview are done */
 
