@@ -182,7 +182,7 @@ examine(struct file *self)
     struct rollback *rollback = self->rollback;
     const char *path = self->earlier->path;
     struct rollback_facts facts = { .may_overwrite = rollback->overwrites,
-        .may_set_aside = rollback->sets_aside,
+        .may_set_aside = rollback->sets_aside && !self->present.is_placeholder,
         .is_directory = self->present.is_directory,
         .has_same_size = self->present.size == self->earlier->entry.size };
 

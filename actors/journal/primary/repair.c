@@ -67,7 +67,8 @@ step_set_aside(struct journal *self, struct step *step)
     enum outcome outcome = step_lookup(step, step->path);
     const struct verification file = { .path = step->path, .entry = step->entry };
 
-    if (outcome != DONE || file.entry.is_directory || !(self->primary_kind->traits & IS_PERSISTENT))
+    if (outcome != DONE || file.entry.is_directory || file.entry.is_placeholder ||
+        !(self->primary_kind->traits & IS_PERSISTENT))
         return report_set(&step->report, REFUSED, CAUSE_CONFLICT,
             "%s cannot be set aside on the primary. Rename the file first",
             path_excerpt(step->path).text);

@@ -498,8 +498,8 @@ refuse_hidden(const struct job *self)
     restore_check_path(self->task, self->path, &result);
 }
 
-static void
-restore_version(struct job job, const struct knarr_entry *wanted,
+void
+job_restore_version(struct job job, const struct knarr_entry *wanted,
     const struct earlier_entry *earlier, struct knarr_result *result)
 {
     knarr_result_clear(result);
@@ -561,10 +561,10 @@ rescue_only_copy(struct job job, const struct knarr_entry *present, struct knarr
         return false;
     }
     job.is_silent = options.at;
-    restore_version(job, present, NULL, result);
+    job_restore_version(job, present, NULL, result);
     if (result->outcome == KNARR_DONE)
         return options.at && !restore_folder_lacks(job.restore, job.path);
-    return strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
+    return present->is_placeholder || strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
         strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0;
 }
 
@@ -611,13 +611,14 @@ restore_into_folder(struct restore_task *task, const char *path,
         result_init(&result);
     }
     if (is_from_primary) {
-        restore_version(job, &present.entry, NULL, &result);
-        needs_earlier &= result.outcome != KNARR_DONE;
+        job_restore_version(job, &present.entry, NULL, &result);
+        if (job_restore_unfilled(&job, &present.entry, &result) || result.outcome == KNARR_DONE)
+            needs_earlier = false;
     } else if (needs_earlier && is_only_on_primary(&job, &present.entry)) {
         needs_earlier = rescue_only_copy(job, &present.entry, &result);
     }
     if (needs_earlier)
-        restore_version(job, &earlier->entry, earlier, &result);
+        job_restore_version(job, &earlier->entry, earlier, &result);
     else if (earlier && !earlier->exists && !is_from_primary)
         restore_report_doubt(self, earlier, false);
     if (!is_from_primary && !(earlier && earlier->exists) && is_newer_file(&job))

@@ -3,7 +3,7 @@
 
 /*
  * job - one path of a watched folder, with the version that it should get. Only the files that write
- * into the folder share it: folder.c, directories.c, owners.c and names.c.
+ * into the folder share it: folder.c, unfilled.c, directories.c, owners.c and names.c.
  */
 
 #include "cli/commands/restore/restore.h"
@@ -38,6 +38,18 @@ void job_note_change(const struct job *);
  * true.
  */
 bool job_awaits_room(const struct job *, int error);
+
+/* Give the path this version. `earlier` is as in struct job. */
+void job_restore_version(struct job, const struct knarr_entry *wanted,
+    const struct earlier_entry *earlier, struct knarr_result *);
+
+/* unfilled.c */
+/*
+ * Follow up on the result for the primary's entry. True: no connected backup has the content of that
+ * placeholder, and the result now tells of an older version, or why there is none.
+ */
+bool job_restore_unfilled(const struct job *, const struct knarr_entry *present,
+    struct knarr_result *);
 
 /* directories.c */
 void job_restore_directory(struct job *);

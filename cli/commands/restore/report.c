@@ -230,6 +230,26 @@ restore_report_file(struct restore *self, const char *path, enum rollback_action
 }
 
 void
+restore_report_older(struct restore *self, const char *path, uint64_t since_ns, const char *away)
+{
+    char time[TEXT_FIELD_BYTES], *name = restore_name(self, path);
+    char *after = memory_print(
+        " is the version of %s, because its last edit had not reached any backup%s%s%s",
+        text_time(since_ns, time), away ? ". The backup '" : "", away ? away : "",
+        away ? "' does not answer, and may have a version in between" : "");
+
+    self->folder.unfilled++;
+    begin_line(self);
+    if (!summary_has_enough(self->summary, SUMMARY_OLDER))
+        call_failed("%s%s", name, after);
+    print_line(self, path,
+        (struct line){ SUMMARY_OLDER, NULL, "", after, .is_only_listed = true,
+            .has_bare_sample = true });
+    free(after);
+    free(name);
+}
+
+void
 restore_report_growth(struct restore *self, const char *path)
 {
     print_line(self, path,
@@ -437,6 +457,22 @@ explain_lasting_alarm(const struct restore *self)
             shell_word(folder->directory).text);
 }
 
+/* Return true if the last content of some files is on no backup. */
+static bool
+warn_of_unfilled_files(const struct restore *self)
+{
+    char count[TEXT_FIELD_BYTES];
+
+    if (self->folder.unfilled == 0)
+        return false;
+    call_failed(
+        "no backup has the last content of %s file%s. If you have it elsewhere, put it into "
+        "the folder. Otherwise give it up: " CMD "knarr folder accept %s" CMD_END,
+        text_count(self->folder.unfilled, count), self->folder.unfilled == 1 ? "" : "s",
+        shell_word(self->folder.settings->directory).text);
+    return true;
+}
+
 static void
 advise_sudo(const struct restore *self)
 {
@@ -454,7 +490,7 @@ has_chosen_late_time(const struct restore *self)
 {
     return options.at && !options.json && *self->top && self->asks_backups &&
         self->restored + self->modes + self->skipped + self->failed + self->younger == 0 &&
-        self->folder.owners.differing == 0 && !is_finished_undo(self);
+        self->folder.owners.differing + self->folder.unfilled == 0 && !is_finished_undo(self);
 }
 
 enum exit_code
@@ -479,7 +515,8 @@ restore_end_report(struct restore *self, bool lists_removals)
              "restore in knarr(1)");
     if (!options.json && !is_empty)
         print_counts(self);
-    if (lists_removals && !self->is_aborted)
+    /* The list would offer an older version of a file that we have left out on purpose. */
+    if (lists_removals && !self->is_aborted && !self->folder.awaits_backup)
         left = list_removals(self);
     has_removals = left.files > 0;
     if (options.json)
@@ -494,6 +531,7 @@ restore_end_report(struct restore *self, bool lists_removals)
         advise_sudo(self);
     if (has_chosen_late_time(self))
         restore_offer_version_before(self);
+    has_missed |= warn_of_unfilled_files(self);
     if (warn_of_younger_files(self) || warn_of_late_time(self, left) || has_missed || !has_owners ||
         (self->failed + self->skipped > 0 && !has_left_only_edits(self)))
         return EXIT_FAILED;

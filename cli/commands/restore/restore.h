@@ -8,6 +8,7 @@
  *     restore.c    chooses the time, and visits the paths of that time
  *     folder.c     puts one path back into a watched folder. All others go to the primary, through
  *                  client/backups/rollback.h
+ *     unfilled.c   deals with a file that only the lost folder had
  *     directories.c  creates the directories there, and checks the existing ones on the way
  *     owners.c     gives the entries there their owners, modes, ACLs and attributes
  *     names.c      first checks that the stored numbers mean the same users on this machine
@@ -58,6 +59,8 @@ struct restore_folder {
     int sync_error;                /* errno of a failed sync of a directory, or 0 */
     char time[MOMENT_BYTES];       /* names this run in .knarr */
     bool needs_root;               /* a file has failed because its directory is another user's */
+    uint64_t unfilled;             /* files whose last content no backup has */
+    bool awaits_backup;            /* such a file is left out, because a backup is away */
     struct newer_file *newer;      /* the files that have come since the time */
     struct known_directory *known_directories;
     struct restore_owners owners;
@@ -198,6 +201,7 @@ enum summary_kind {
     SUMMARY_GROWN,
     SUMMARY_SKIPPED,
     SUMMARY_FAILED,
+    SUMMARY_OLDER,
     SUMMARY_DOUBTED,
     SUMMARY_NEWER,
     SUMMARY_YOUNGER,
@@ -223,6 +227,8 @@ bool restore_check_path(struct restore_task *, const char *path, struct knarr_re
 void restore_report_file(struct restore *, const char *path, enum rollback_action,
     const char *aside);
 void restore_report_newer(struct restore *, const char *path, bool is_younger);
+/* Name a file whose last content no backup has. `away` may have a later version than this; or is NULL. */
+void restore_report_older(struct restore *, const char *path, uint64_t since_ns, const char *away);
 void restore_report_growth(struct restore *, const char *path);
 /* `change` ends the line "gave PATH". */
 void restore_report_metadata(struct restore *, const char *path, const char *change,

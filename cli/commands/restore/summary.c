@@ -31,6 +31,7 @@ static const char *const headings[SUMMARY_KINDS] = {
     [SUMMARY_GROWN] = "Left, because nothing was lost",
     [SUMMARY_SKIPPED] = "Not replaced",
     [SUMMARY_FAILED] = "Not restored",
+    [SUMMARY_OLDER] = "In an older version, because no backup has the wanted one",
     [SUMMARY_DOUBTED] = "Perhaps not as at that time",
     [SUMMARY_NEWER] = "New since that time, and not deleted",
     [SUMMARY_YOUNGER] = "New since that time, and perhaps damaged",

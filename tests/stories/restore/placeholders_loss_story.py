@@ -1,0 +1,344 @@
+"""A watched folder without a second copy, after the loss of its machine, its primary, or its own disk."""
+
+import contextlib
+import json
+import os
+import re
+import shlex
+import shutil
+import time
+
+import pytest
+
+from support import MIB, content_of, has, new_machine, same, tree, until
+from support.buckets import store
+from support.disks import Mounted
+from support.folders import await_finding, await_ok, check, folder, keeping, remove, stopped, watching
+from support.placeholders import PHOTOS, photo, placeholders
+from support.recovery import lose_primary
+from support.trees import URI, make, on, serve
+from proxy import Proxy
+
+LARGE = ["2023/a.jpg", "2023/b.jpg", "film.mp4"]
+FILMS = {"%d.mp4" % number: photo(number, 8 * MIB) for number in range(6)}  # more than a small disk holds
+SMALL_DISK_BYTES = 40 * MIB
+
+
+def say(site, *words, code=0):
+    done = site.run(*words)
+    said = (done.stdout + done.stderr).decode()
+    same(done.returncode, code, said)
+    return said
+
+
+def files(top):
+    return {name.decode(): content for name, content in tree(top).items() if content is not None}
+
+
+def printed(text, start):
+    """Return the words of the first command in the text that begins like this."""
+    return shlex.split(re.search(r"knarr (%s.*?)(?:\. [A-Z]| ;|$)" % start, text, re.MULTILINE)[1])
+
+
+def now():
+    time.sleep(0.002)  # the text has only microseconds
+    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(moment := time.time())) + ("%.6fZ" % (moment % 1))[1:]
+
+
+def has_set_nothing_aside(site, workspace="data"):
+    same([name for _, _, names in os.walk(site.path(workspace, "viking/.knarr-aside")) for name in names], [])
+
+
+def is_healthy(site):
+    site.in_sync()
+    await_ok(site)
+    site.knarr("verify", "--content")
+
+
+def edit_unseen(site, changes, *backups):
+    """Change the folder so that the primary hears of it, but these backups do not."""
+    for name in backups or ["b1"]:
+        site.knarr("backup", "pause", name)
+    make(site, changes)
+    for name, content in changes.items():
+        until(lambda: re.search(r"\b%d\b" % len(content), site.run("stat", URI + "/" + name, "--json").stdout.decode()), "it is sent")
+
+
+def lose_folder(site, is_watched=False):
+    with contextlib.nullcontext() if is_watched else stopped(site):
+        os.mkdir(site.path("dead"))
+        os.rename(site.path("source"), site.path("dead/source"))
+    await_finding(site, "folder " + site.path("source"), "knarr restore")
+
+
+# ---- recover ----------------------------------------------------------------------------------
+
+
+def begin_machine(site, content, *items, encrypts=False):
+    make(site, content)
+    new_machine.configure(site, *items, encrypts=encrypts, knarr=folder(site, copy=False))
+    site.start()
+    site.in_sync()
+    return ["--key", new_machine.copy_key(site)] if encrypts else []
+
+
+def burn(site):
+    site.stop()
+    shutil.rmtree(site.path("source"))
+    for name in os.listdir(site.path("machine")):
+        (shutil.rmtree if os.path.isdir(site.path("machine", name)) else os.remove)(site.path("machine", name))
+
+
+def test_a_fire_needs_no_larger_disk(site):
+    with Mounted(site, "machine", SMALL_DISK_BYTES):
+        key = begin_machine(site, FILMS, encrypts=True)
+        burn(site)
+        new_machine.recover(site, *key)
+        site.start()
+        say(site, "restore", site.path("source"))
+        same(files(site.path("source")) == FILMS, True)
+        is_healthy(site)
+
+
+@pytest.mark.slow
+def test_an_earlier_time_that_does_not_fit_names_the_way_that_does(site):
+    with Mounted(site, "machine", SMALL_DISK_BYTES):
+        key = begin_machine(site, FILMS, encrypts=True)
+        before = now()
+        make(site, {name: b"pay" + content for name, content in FILMS.items()})
+        site.in_sync()
+        burn(site)
+        said = new_machine.recover(site, *key, "--at", before, "--dir", site.path("machine/data"), code=1)
+        say(site, *printed(said, "recover --from"))
+        site.start()
+        say(site, *printed(said, "restore "))
+        same(files(site.path("source")) == FILMS, True)
+
+
+@pytest.mark.parametrize("how", ["--at", "--to"])
+def test_content_that_is_no_present_copy_or_leaves_the_server_becomes_a_file(site, how):
+    watching(site, PHOTOS, copy=False)
+    before = now()
+    make(site, {"2023/a.jpg": photo(4)})
+    site.in_sync()
+    site.stop()
+    if how == "--to":
+        say(site, "recover", "--to", site.path("out"))
+        same(files(site.path("out", "default", URI.removeprefix("viking://"))) == files(site.path("source")), True)
+        said = say(site, "recover", "--location", site.path("data/viking"), "--to", site.path("rest"), code=1)
+        has(said, "unfilled (3)")
+        same([os.path.basename(name) for name in files(site.path("rest"))], ["note"])
+        return
+    say(site, "recover", "--at", before, "--overwrite")
+    same(placeholders(site), LARGE[1:])
+    same(content_of(on(site, "primary", "2023/a.jpg")) == PHOTOS["2023/a.jpg"], True)
+    has_set_nothing_aside(site)
+    say(site, "recover", "--at", before, "--overwrite")
+    same(placeholders(site), LARGE[1:])
+
+
+@pytest.mark.parametrize("more", [[], ["--consistent"]])
+def test_a_recovery_keeps_right_files(site, more):
+    watching(site, PHOTOS)
+    site.stop()
+    site.configure([keeping(site)], knarr=folder(site, copy=False))
+    os.remove(on(site, "primary", "film.mp4"))
+    shutil.rmtree(site.path("data/.knarr"))
+    say(site, "recover", *more)
+    same(placeholders(site), ["film.mp4"])
+
+
+@pytest.mark.parametrize("has_catalog", [True, False])
+def test_a_recovery_names_the_placeholders_that_no_backup_can_fill(site, has_catalog):
+    watching(site, PHOTOS, copy=False)
+    edit_unseen(site, {"2023/a.jpg": photo(4, 200_001), "new.jpg": photo(5)})
+    site.stop()
+    if not has_catalog:
+        shutil.rmtree(site.path("data/.knarr"))
+    for _ in range(2):
+        said = say(site, "recover", code=1)
+        has(said, "unfilled (2)", "2023/a.jpg", "new.jpg")
+    same(placeholders(site), LARGE + ["new.jpg"])
+    has_set_nothing_aside(site)
+    site.start()
+    site.run("backup", "resume", "b1")
+    is_healthy(site)
+    same(files(on(site, "b1")) == files(site.path("source")), True)
+    site.knarr("drill", "--all")
+
+
+def test_a_damaged_copy_gives_no_placeholder(site):
+    watching(site, PHOTOS, copy=False)
+    site.stop()
+    lose_primary(site, catalog=True)
+    with open(on(site, "b1", "film.mp4"), "r+b") as file:
+        file.write(b"rot")
+    has(say(site, "recover", code=1), "missing (1)", "film.mp4")
+    same(placeholders(site), LARGE[:2])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encrypts", [False, True])
+def test_a_recovery_takes_the_word_of_an_etag(site, service, encrypts):
+    with Proxy(service) as proxy:
+        begin_machine(site, PHOTOS, store(proxy, keep_days=30), encrypts=encrypts)
+        site.stop()
+        shutil.rmtree(site.path("machine/data"))
+        shutil.rmtree(site.path("source"))
+        service.ask("PUT", "/%s/openviking/default/resources/copy/2023/a.jpg" % service.bucket, body=photo(9))
+        downloads = []
+        proxy.choose_fault = lambda method, path: downloads.append(path) if method == "GET" else None
+        has(say(site, "recover", code=1), "missing (1)", "a.jpg")
+        same([path for path in downloads if "/film.mp4" in path or "/b.jpg" in path], [])
+        site.start()
+        site.run("restore", site.path("source"))
+        same(files(site.path("source")) == {name: PHOTOS[name] for name in PHOTOS if name != "2023/a.jpg"}, True)
+
+
+@pytest.mark.slow
+def test_a_recovery_leaves_the_files_at_a_worker(site):
+    with new_machine.worker(site):
+        make(site, PHOTOS)
+        serve(site, new_machine.EU, knarr=folder(site, copy=False))
+        site.in_sync()
+        site.stop()
+        lose_primary(site, catalog=True)
+        shutil.rmtree(site.path("source"))
+        say(site, "recover")
+        same(placeholders(site), LARGE)
+        site.start()
+        until(lambda: site.status("eu")["state"] == "idle", "the worker is back")
+        say(site, "restore", site.path("source"))
+        same(files(site.path("source")) == PHOTOS, True)
+
+
+# ---- promotions -------------------------------------------------------------------------------
+
+
+def folders_of(site):
+    return json.loads(content_of(site.conf))["storage"]["agfs"]["knarr"]["folders"]
+
+
+def test_a_planned_promotion_fills_the_old_primary_with_files(site):
+    watching(site, PHOTOS, copy=False)
+    has(say(site, "promote", "b1", code=1), "gets a second copy", "becomes the backup 'former-primary'")
+    say(site, "promote", "b1", "--yes")
+    assert "copy" not in folders_of(site)[0]
+    site.in_sync()
+    remove(site, "2023")
+    make(site, {"new.jpg": photo(5)})
+    is_healthy(site)
+    for place in ("b1", "primary"):
+        same(files(on(site, place)) == files(site.path("source")), True, place)
+    assert not json.loads(site.knarr("stat", URI + "/film.mp4", "--json")).get("is_placeholder")
+    os.remove(on(site, "b1", "film.mp4"))
+    site.run("verify", "--repair")
+    until(lambda: files(on(site, "b1")) == files(site.path("source")), "the repair has written a file")
+
+
+@pytest.mark.slow
+def test_an_old_primary_that_is_too_small_does_not_become_a_backup(site):
+    with Mounted(site, "data", SMALL_DISK_BYTES):
+        make(site, FILMS)
+        serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site, copy=False))
+        site.in_sync()
+        has(say(site, "promote", "b1", code=1), "does not become a backup")
+        has(say(site, "promote", "b1", "--yes"), "too small for a backup")
+        same([item["name"] for item in json.loads(site.knarr("status", "--json"))["backups"]], ["b2"])
+        with stopped(site):
+            make(site, {"new.jpg": photo(5)})
+        is_healthy(site)
+        for place in ("b1", "b2"):
+            same(files(on(site, place)) == files(site.path("source")), True, place)
+
+
+@pytest.mark.parametrize("has_catalog", [True, False])
+def test_after_a_promotion_the_watcher_sends_what_the_new_primary_lacks(site, has_catalog):
+    watching(site, PHOTOS, copy=False)
+    edit_unseen(site, {"new.jpg": photo(5)})
+    site.stop()
+    lose_primary(site, catalog=not has_catalog)
+    has(say(site, "promote", "b1", "--yes", code=int(has_catalog)), "gets a second copy")
+    assert "copy" not in folders_of(site)[0]
+    site.start()
+    until(lambda: files(on(site, "b1")) == files(site.path("source")), "the new primary has all files")
+    site.knarr("verify", "--content")
+
+
+def test_a_cluster_refuses_placeholders(site):
+    watching(site, PHOTOS, copy=False)
+    words = ["cluster", "init", "--etcd", "http://127.0.0.1:1", "a=127.0.0.1", "b=127.0.0.2", "--node", "a"]
+    has(site.refused(*words), "knarr folder add %s --copy" % site.path("source"))
+    site.stop()
+    site.configure([keeping(site)])
+    has(site.refused(*words), "only a placeholder", "a.jpg")
+
+
+# ---- the folder's disk dies -------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("is_watched", [False, True])
+@pytest.mark.parametrize("is_heard", [False, True])
+def test_a_lost_edit_brings_the_version_before(site, is_heard, is_watched):
+    watching(site, PHOTOS, copy=False)
+    edit_unseen(site, {"2023/a.jpg": photo(4, 200_001), "new.jpg": photo(5)})
+    lose_folder(site, is_watched)
+    if is_heard:
+        site.knarr("backup", "resume", "b1")
+        until(lambda: "new.jpg" in site.run("versions", "-r", URI).stdout.decode(), "the backup has heard of the changes")
+    said = say(site, "restore", site.path("source"), code=1)
+    has(said, "2023/a.jpg is the version of", "new.jpg had not reached any backup", "of 2 files")
+    same(files(site.path("source")) == PHOTOS, True)
+    site.run("backup", "resume", "b1")
+    await_finding(site, "2 paths", ".jpg")
+    say(site, *printed(said, "folder accept"), "--yes")
+    is_healthy(site)
+    same(files(on(site, "b1")) == PHOTOS, True)
+
+
+def test_a_file_waits_for_the_backup_that_has_it(site):
+    make(site, PHOTOS)
+    serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site, copy=False))
+    site.in_sync()
+    edit_unseen(site, {"2023/a.jpg": photo(4, 200_001)})
+    until(lambda: site.status("b2")["pending"] == 0, "the other backup has the edit")
+    wanted = files(site.path("source"))
+    with stopped(site):
+        shutil.rmtree(site.path("source"))
+        os.rename(site.path("b2"), site.path("drawer"))
+    said = say(site, "restore", site.path("source"), code=1)
+    has(said, "the backup 'b2' has " + site.path("source/2023/a.jpg"))
+    assert "--at" not in said
+    same(sorted(files(site.path("source"))), sorted(set(PHOTOS) - {"2023/a.jpg"}))
+    os.rename(site.path("drawer"), site.path("b2"))
+    site.knarr("backup", "resume", "b1")
+    until(lambda: site.status("b2")["state"] == "idle", "the backup is back")
+    say(site, "restore", site.path("source"))
+    same(files(site.path("source")) == wanted, True)
+    is_healthy(site)
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_the_printed_undo_brings_large_files_back(site, is_paused):
+    album = {"album/%d.jpg" % number: photo(number, 70_000) for number in range(30)}
+    watching(site, album, copy=False)
+    if is_paused:
+        site.knarr("backup", "pause", "b1")
+    make(site, {name: photo(name, 70_001) for name in album})
+    site.run("wait", "--timeout", "1" if is_paused else "60")
+    await_finding(site, "knarr restore")
+    say(site, *printed(check(site), "restore "), code=int(is_paused))  # a paused backup cannot vouch for the time
+    same(files(site.path("source")) == album, True)
+    site.run("backup", "resume", "b1")
+    is_healthy(site)
+    same(files(on(site, "b1")) == album, True)
+
+
+def test_an_earlier_time_comes_back_although_the_last_edit_is_lost(site):
+    watching(site, PHOTOS, copy=False)
+    before = now()
+    edit_unseen(site, {"2023/a.jpg": photo(4, 200_001)})
+    lose_folder(site)
+    site.knarr("backup", "resume", "b1")
+    site.run("restore", site.path("source"), "--at", before)
+    same(files(site.path("source")) == PHOTOS, True)
