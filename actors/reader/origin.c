@@ -243,6 +243,7 @@ origin_read_backups(struct job *job, enum outcome failure)
             return report_set(job->report, RETRY, CAUSE_BUSY, "the server is stopping");
         if (job->choice == READ_BACKUPS) /* also for a row that clients do not see */
             job->file.recorded = fingerprint_from(envelope_message(located)->located.wanted);
+        job->is_lost = envelope_message(located)->located.is_lost;
         outcome = ask_backups(job, located, &why);
         envelope_close(&located);
         if (outcome != DONE && has_changed(job))

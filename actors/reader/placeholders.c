@@ -128,6 +128,19 @@ report_no_source(struct job *job, const struct report *folder)
         "%s waits for its watched folder: %s", path_excerpt(job->reading->path).text, folder->text);
 }
 
+/*
+ * The folder is there, but without the file, so waiting would stop the recovery points until somebody
+ * gives the file up. Every backup, also of version 1.1, lets its points pass a row with this cause
+ * (item_is_lacking()). The journal tells it from a real collision of names by the RETRY.
+ */
+static enum outcome
+report_lost(struct job *job)
+{
+    return report_set(job->report, RETRY, CAUSE_ALREADY_EXISTS,
+        "%s had reached no backup, and its watched folder no longer has it",
+        path_excerpt(job->reading->path).text);
+}
+
 static enum outcome
 report_no_folder(struct job *job)
 {
@@ -152,7 +165,11 @@ read_for_backup(struct job *job)
         outcome = ask_watcher(job, &why);
     while (outcome != DONE && why.cause == CAUSE_NETWORK && !fiber_is_cancelled(job->fiber) &&
         origin_await_opening(job));
-    return outcome == DONE ? DONE : origin_read_backups(job, report_no_source(job, &why));
+    if (outcome != DONE)
+        outcome = origin_read_backups(job, report_no_source(job, &why));
+    return outcome != DONE && why.cause == CAUSE_CONFLICT && job->is_lost && !job->begins_again
+        ? report_lost(job)
+        : outcome;
 }
 
 /* The folder does not count: it may change at any time, and nothing keeps its old bytes. */

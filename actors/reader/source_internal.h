@@ -28,6 +28,7 @@ struct job {
     const struct conf_backend *unheard; /* did not answer, and may have files of its own */
     bool repairs, is_edited;            /* as in LOCATE */
     enum cause unheard_cause;           /* placeholders.c */
+    bool is_lost;                       /* as in LOCATED */
     bool begins_again;
 };
 

@@ -15,6 +15,7 @@
 #include "actors/recovery/recovery_internal.h"
 
 #include "actors/encryption/form.h"
+#include "actors/encryption/mac.h"
 #include "actors/policy/rules.h"
 
 #include <inttypes.h>
@@ -160,6 +161,44 @@ placeholder_keep_unfilled(struct attempt *attempt, const struct lookup *here)
     attempt->run->has_missed_copy |= attempt->may_have_copy;
     summary_note(attempt->run, NOTE_UNFILLED, attempt->path, NULL);
     return true;
+}
+
+/* ---- an edit that is lost ------------------------------------------------------------------- */
+
+/*
+ * With encryption, a backup's older copy is a version only by its signed row (see role_of_copy()).
+ * We normally read no row that has ended before the recovery point, but:
+ *
+ *     1. The folder dies with an edit that no backup has. The recovery points pass that row.
+ *     2. The machine dies, too, before anybody has given the edit up.
+ *     3. The backup still has the version before it, and we would report the file as missing.
+ *
+ * Test: a_lost_file_delays_no_recovery_point, in placeholders_loss_story.py.
+ */
+void
+placeholder_add_predecessor(struct recovery_run *run, struct recovery_source *source,
+    struct fiber *fiber, const struct item *lost)
+{
+    const struct history history = { .manifest = &source->history };
+    struct item old = { .path = NULL };
+    struct report ignored;
+
+    if (lost->row.state != ITEM_FAILED || !lost->copy.exists || !mac_is_required(run->conf) ||
+        !item_is_in_recovery_point(lost, &source->manifest.head) || item_is_lacking(lost))
+        return;
+    if (!source->history.index &&
+        source_open_manifest(run, source, fiber, &source->history, &ignored) != DONE)
+        manifest_close(&source->history);
+    while (source->history.index && history_previous(&history, lost->path, &old))
+        if (old.row.kind == PUT && old.row.seq < lost->row.seq &&
+            copy_has(&lost->copy, old.row.hash) && mac_fits_row(run->conf->keys, &old.row)) {
+            struct message_item row = old.row;
+
+            row_relocate(&row, lost->row.path);
+            source_add_row(run, source, row, ROLE_STAND_IN, COPY_POSSIBLE, lost->path);
+            break;
+        }
+    item_fini(&old);
 }
 
 /* ---- room ---------------------------------------------------------------------------------- */

@@ -581,6 +581,9 @@ bool placeholder_is_right(const struct attempt *, const struct lookup *here);
 bool placeholder_put(struct attempt *, const struct lookup *here);
 /* No source has the content. Return true if the primary keeps a placeholder of it. */
 bool placeholder_keep_unfilled(struct attempt *, const struct lookup *here);
+/* If a recovery point has passed the item without its content, add the version that the backup has. */
+void placeholder_add_predecessor(struct recovery_run *, struct recovery_source *, struct fiber *,
+    const struct item *);
 /* Refuse an earlier time whose versions can get no placeholders, and do not fit. */
 enum outcome placeholders_check_space(struct recovery_run *, uint64_t room_bytes, struct report *);
 

@@ -527,6 +527,7 @@ add_items(struct recovery_run *self, struct recovery_source *source, struct fibe
                 self->summary.done.files++; /* to show progress */
             add_item(self, source, &pages.item, &manifest->head);
             add_old_object(self, source, &pages.item);
+            placeholder_add_predecessor(self, source, fiber, &pages.item);
         }
         fiber_pause(fiber);
     }

@@ -46,6 +46,7 @@ read_histories(struct recovery_run *self, struct fiber *fiber)
             struct recovery_source *source = &self->sources[i];
 
             if (source->has_rows && source->answers && !source->has_forgery &&
+                !source->history.index &&
                 source_open_manifest(self, source, fiber, &source->history, &ignored) != DONE)
                 manifest_close(&source->history);
         }

@@ -148,6 +148,10 @@ bool feed_needs_real_copy(const struct journal *, const struct catalog_row *);
 void feeds_retry_placeholders(struct journal *, const char *path);
 /* Take a watcher's report, which holds until that journal_listening_ms(). HEALTH_CODES: no trouble. */
 void feeds_note_folder(struct journal *, const char *top, uint64_t until_ms, enum health_code);
+/* Then take the number of held paths, and the lines that name the first of them. */
+void feeds_note_held(struct journal *, const char *top, uint64_t count, const char *lines);
+/* Return true if no backup has a placeholder's content, and its watcher holds the path. */
+bool feed_is_lost(struct journal *, const char *path);
 bool feeds_folder_is_healthy(const struct journal *, const char *path); /* of a file */
 
 /* backlog.c */

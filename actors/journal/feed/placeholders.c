@@ -10,7 +10,9 @@
 #include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "transport/folder.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -21,6 +23,8 @@ struct folder_source {
     uint64_t until_ms;
     enum health_code code;
     uint64_t back_ns; /* when it was last out of reach */
+    uint64_t held;
+    char held_paths[FOLDER_LIST_BYTES];
     char top[];
 };
 
@@ -114,6 +118,44 @@ feeds_note_folder(struct journal *self, const char *top, uint64_t until_ms, enum
         feeds_retry_placeholders(self, top);
     folder->until_ms = until_ms;
     folder->code = code;
+}
+
+void
+feeds_note_held(struct journal *self, const char *top, uint64_t count, const char *lines)
+{
+    struct folder_source *folder = find_folder(self, top);
+
+    folder->held = count;
+    snprintf(folder->held_paths, sizeof folder->held_paths, "%s", lines);
+}
+
+/* If a report does not name all held paths, any path may be among the others. */
+static bool
+is_held(const struct folder_source *folder, struct view below)
+{
+    uint64_t named = 0;
+
+    for (const char *line = folder->held_paths; strchr(line, '\n'); line = strchr(line, '\n') + 1) {
+        const struct view held = { line, strcspn(line, "\n") };
+
+        if (view_equal(below, held) || path_is_under(below, held))
+            return true;
+        named++;
+    }
+    return folder->held > named;
+}
+
+bool
+feed_is_lost(struct journal *self, const char *path)
+{
+    const struct conf_folder *conf = conf_folder_of(self->conf, path);
+    const struct folder_source *folder = conf ? find_folder(self, conf->target) : NULL;
+    struct catalog_row row;
+
+    return !is_out_of_reach(self, folder) && catalog_row_get(self->catalog, path, &row) &&
+        row.is_placeholder && feed_holders(self, &row) == 0 &&
+        path_is_under(view_of(path), view_of(folder->top)) &&
+        is_held(folder, view_of(path + strlen(folder->top) + 1));
 }
 
 bool

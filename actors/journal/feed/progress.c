@@ -72,7 +72,10 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
 {
     struct feed *feed = &self->feeds->at[b];
     struct catalog_row row;
-    const bool is_fault = rows_is_current(self, path, m->position, &row) && m->failures > 0;
+    const bool is_current = rows_is_current(self, path, m->position, &row);
+    const bool is_lost = /* the folder's own problem names it: see reader/placeholders.c */
+        is_current && row.is_placeholder && m->outcome == RETRY && m->cause == CAUSE_ALREADY_EXISTS;
+    const bool is_fault = is_current && !is_lost && m->failures > 0;
     struct catalog_failed failed = { .path = path,
         .backup = self->ids[b],
         .since_ns = row.changed_ns };
@@ -93,7 +96,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
     failed.is_quarantined = is_fault && m->quarantined;
     failed.is_refused = is_fault && m->outcome == REFUSED;
     failed.cause = is_fault ? m->cause : CAUSE_NONE;
-    failed.reason = is_fault || m->failures == 0 ? why.text : "";
+    failed.reason = is_fault || is_lost || m->failures == 0 ? why.text : "";
     catalog_failed_put(self->catalog, &failed);
     if (!is_fault || m->kind != RESULT_ROW)
         return;

@@ -501,6 +501,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->held_hash = is_new ? 0 : m->held_hash;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
         VIEW(is_new ? view_of("") : m->held_paths));
+    feeds_note_held(self, folder->path, folder->held, folder->held_paths);
     folder->left_out = m->left_out;
     snprintf(folder->left_out_paths, sizeof folder->left_out_paths, "%.*s",
         VIEW(m->left_out_paths));

@@ -198,16 +198,17 @@ send_located(struct journal *self, const struct message_locate *m)
     body_init(&paths);
     if (count > 0 && fingerprint_is_known(&wanted))
         pack_paths(self, path, m->content_id != 0, &paths);
-    free(path);
     host_post(self->host, "reader",
         &(struct message){
             .tag = LOCATED,
             .located = { .ticket = m->ticket,
                 .holders = { (const char *) order, count * sizeof *order },
                 .absent = view_of(naming.names),
-                .wanted = fingerprint_view(&wanted) },
+                .wanted = fingerprint_view(&wanted),
+                .is_lost = feed_is_lost(self, path) },
         },
         &paths);
+    free(path);
 }
 
 struct locate {

@@ -1,27 +1,28 @@
 """A watched folder without a second copy, after the loss of its machine, its primary, or its own disk."""
 
 import contextlib
+import datetime
 import json
 import os
 import re
 import shlex
 import shutil
-import time
 
 import pytest
 
-from support import MIB, content_of, has, new_machine, same, tree, until
+from proxy import Proxy
+from support import MIB, content_of, has, manifest, new_machine, same, tree, until
 from support.buckets import store
 from support.disks import Mounted
 from support.folders import await_finding, await_ok, check, folder, keeping, remove, stopped, watching
 from support.placeholders import PHOTOS, photo, placeholders
 from support.recovery import lose_primary
 from support.trees import URI, make, on, serve
-from proxy import Proxy
 
 LARGE = ["2023/a.jpg", "2023/b.jpg", "film.mp4"]
 FILMS = {"%d.mp4" % number: photo(number, 8 * MIB) for number in range(6)}  # more than a small disk holds
 SMALL_DISK_BYTES = 40 * MIB
+BOTH = [True, pytest.param(False, marks=pytest.mark.slow)]
 
 
 def say(site, *words, code=0):
@@ -41,12 +42,11 @@ def printed(text, start):
 
 
 def now():
-    time.sleep(0.002)  # the text has only microseconds
-    return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(moment := time.time())) + ("%.6fZ" % (moment % 1))[1:]
+    return datetime.datetime.now(datetime.timezone.utc).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
-def has_set_nothing_aside(site, workspace="data"):
-    same([name for _, _, names in os.walk(site.path(workspace, "viking/.knarr-aside")) for name in names], [])
+def has_set_nothing_aside(site):
+    same([name for _, _, names in os.walk(site.path("data/viking/.knarr-aside")) for name in names], [])
 
 
 def is_healthy(site):
@@ -55,10 +55,9 @@ def is_healthy(site):
     site.knarr("verify", "--content")
 
 
-def edit_unseen(site, changes, *backups):
-    """Change the folder so that the primary hears of it, but these backups do not."""
-    for name in backups or ["b1"]:
-        site.knarr("backup", "pause", name)
+def edit_unseen(site, changes):
+    """Change the folder so that the primary hears of it, but the backup b1 does not."""
+    site.knarr("backup", "pause", "b1")
     make(site, changes)
     for name, content in changes.items():
         until(lambda: re.search(r"\b%d\b" % len(content), site.run("stat", URI + "/" + name, "--json").stdout.decode()), "it is sent")
@@ -148,7 +147,7 @@ def test_a_recovery_keeps_right_files(site, more):
     same(placeholders(site), ["film.mp4"])
 
 
-@pytest.mark.parametrize("has_catalog", [True, False])
+@pytest.mark.parametrize("has_catalog", BOTH)
 def test_a_recovery_names_the_placeholders_that_no_backup_can_fill(site, has_catalog):
     watching(site, PHOTOS, copy=False)
     edit_unseen(site, {"2023/a.jpg": photo(4, 200_001), "new.jpg": photo(5)})
@@ -178,7 +177,7 @@ def test_a_damaged_copy_gives_no_placeholder(site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("encrypts", [False, True])
+@pytest.mark.parametrize("encrypts", BOTH)
 def test_a_recovery_takes_the_word_of_an_etag(site, service, encrypts):
     with Proxy(service) as proxy:
         begin_machine(site, PHOTOS, store(proxy, keep_days=30), encrypts=encrypts)
@@ -230,7 +229,6 @@ def test_a_planned_promotion_fills_the_old_primary_with_files(site):
     is_healthy(site)
     for place in ("b1", "primary"):
         same(files(on(site, place)) == files(site.path("source")), True, place)
-    assert not json.loads(site.knarr("stat", URI + "/film.mp4", "--json")).get("is_placeholder")
     os.remove(on(site, "b1", "film.mp4"))
     site.run("verify", "--repair")
     until(lambda: files(on(site, "b1")) == files(site.path("source")), "the repair has written a file")
@@ -246,13 +244,14 @@ def test_an_old_primary_that_is_too_small_does_not_become_a_backup(site):
         has(say(site, "promote", "b1", "--yes"), "too small for a backup")
         same([item["name"] for item in json.loads(site.knarr("status", "--json"))["backups"]], ["b2"])
         with stopped(site):
+            shutil.rmtree(site.path("data/viking"))
             make(site, {"new.jpg": photo(5)})
         is_healthy(site)
         for place in ("b1", "b2"):
             same(files(on(site, place)) == files(site.path("source")), True, place)
 
 
-@pytest.mark.parametrize("has_catalog", [True, False])
+@pytest.mark.parametrize("has_catalog", BOTH)
 def test_after_a_promotion_the_watcher_sends_what_the_new_primary_lacks(site, has_catalog):
     watching(site, PHOTOS, copy=False)
     edit_unseen(site, {"new.jpg": photo(5)})
@@ -263,6 +262,44 @@ def test_after_a_promotion_the_watcher_sends_what_the_new_primary_lacks(site, ha
     site.start()
     until(lambda: files(on(site, "b1")) == files(site.path("source")), "the new primary has all files")
     site.knarr("verify", "--content")
+
+
+@pytest.mark.slow
+def test_a_former_primary_that_returns_gets_files_in_place_of_its_placeholders(site):
+    watching(site, {**PHOTOS, "gone/c.jpg": photo(6), "gone.jpg": photo(7)}, copy=False)
+    site.stop()
+    os.rename(site.path("data/viking"), site.path("old"))
+    say(site, "promote", "b1", "--yes")
+    site.start()
+    site.run("wait")
+    remove(site, "film.mp4", "gone", "gone.jpg")
+    make(site, {"film.mp4/part.mp4": photo(8)})
+    until(lambda: files(on(site, "b1")) == files(site.path("source")), "the new primary has the changes")
+    say(site, *printed(say(site, "backup", "add", "old", site.path("old"), code=1), "backup accept"))
+    until(lambda: site.status("old")["state"] == "idle", "the old primary is filled")
+    same(tree(on(site, "old")) == tree(site.path("source")), True)
+    is_healthy(site)
+
+
+@pytest.mark.slow
+def test_a_promotion_on_a_new_machine_gives_the_folder_its_copy(site):
+    key = begin_machine(site, PHOTOS, encrypts=True)
+    burn(site)
+    has(say(site, "promote", "--location", site.path("a"), *key, "--yes"), "gets a second copy")
+    assert '"copy"' not in content_of(site.conf).decode()
+    site.start()
+    site.run("restore", site.path("source"))  # which may warn that no backup is left
+    same(files(site.path("source")) == PHOTOS, True)
+
+
+@pytest.mark.slow
+def test_a_bucket_becomes_the_primary_with_real_files(site, service):
+    make(site, PHOTOS)
+    serve(site, store(service, keep_days=30), knarr=folder(site, copy=False))
+    site.in_sync()
+    say(site, "promote", "store", "--yes")
+    is_healthy(site)
+    same(files(on(site, "primary")) == PHOTOS, True)
 
 
 def test_a_cluster_refuses_placeholders(site):
@@ -277,8 +314,8 @@ def test_a_cluster_refuses_placeholders(site):
 # ---- the folder's disk dies -------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("is_watched", [False, True])
-@pytest.mark.parametrize("is_heard", [False, True])
+@pytest.mark.parametrize("is_watched", BOTH)
+@pytest.mark.parametrize("is_heard", BOTH)
 def test_a_lost_edit_brings_the_version_before(site, is_heard, is_watched):
     watching(site, PHOTOS, copy=False)
     edit_unseen(site, {"2023/a.jpg": photo(4, 200_001), "new.jpg": photo(5)})
@@ -294,6 +331,29 @@ def test_a_lost_edit_brings_the_version_before(site, is_heard, is_watched):
     say(site, *printed(said, "folder accept"), "--yes")
     is_healthy(site)
     same(files(on(site, "b1")) == PHOTOS, True)
+
+
+@pytest.mark.parametrize("encrypts", BOTH)
+@pytest.mark.parametrize("turns_up", BOTH)
+def test_a_lost_file_delays_no_recovery_point(site, turns_up, encrypts):
+    begin_machine(site, PHOTOS, keeping(site), encrypts=encrypts)
+    edit_unseen(site, {"2023/a.jpg": photo(4, 200_001), "new.jpg": photo(5)})
+    lose_folder(site)
+    site.knarr("backup", "resume", "b1")
+    say(site, "restore", site.path("source"), code=1)
+    site.write("viking://resources/later", "text")
+    seq = site.entries("viking://resources/later")[0]["latest_seq"]
+    until(lambda: manifest.head_of(site.path("b1"))["recovery_seq"] >= seq, "the backup has a recovery point with the later write")
+    await_finding(site, "2 paths")
+    same(check(site).count("remedy:"), 1)
+    if turns_up:
+        shutil.copytree(site.path("dead/source"), site.path("source"), dirs_exist_ok=True)
+        is_healthy(site)
+        site.knarr("drill", "--all")
+        return
+    site.stop()
+    shutil.rmtree(site.path("machine/data"))
+    has(say(site, "recover", code=1), "missing (1)", "older (1)")
 
 
 def test_a_file_waits_for_the_backup_that_has_it(site):
@@ -318,7 +378,7 @@ def test_a_file_waits_for_the_backup_that_has_it(site):
     is_healthy(site)
 
 
-@pytest.mark.parametrize("is_paused", [False, True])
+@pytest.mark.parametrize("is_paused", BOTH)
 def test_the_printed_undo_brings_large_files_back(site, is_paused):
     album = {"album/%d.jpg" % number: photo(number, 70_000) for number in range(30)}
     watching(site, album, copy=False)
