@@ -93,8 +93,9 @@ static const struct command setup_commands[] = {
     { "backup check", "NAME [forced|lost]", "Check a backup of the configuration on standard input",
         "knarr backup check usb <next.conf", IS_INTERNAL, 1, 2,
         WITH_SERVER(run_backup_check, NULL) },
-    { "folder add", "DIR [PATH|DIR]", "Keep a copy of a local folder, or change its excludes",
+    { "folder add", "DIR [PATH|DIR]", "Protect a local folder, or change its settings",
         "knarr folder add ~/Photos\n"
+        "knarr folder add ~/Videos --no-copy\n"
         "knarr folder add ~/src code --exclude '*.o'",
         HAS_PATHS | CREATES_PATHS, 1, 2, .run = run_folder_add, .options = folder_add_options,
         .details =

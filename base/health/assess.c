@@ -592,6 +592,18 @@ remedy_for_versions(const struct folder_facts *folder)
     return memory_print(CMD "knarr config set backup.%s.keep_days 30" CMD_END, folder->backup);
 }
 
+/* NULL: the remedy of the code. */
+static char *
+remedy_for_trouble(const struct folder_facts *folder)
+{
+    if (!folder->has_outgrown_primary)
+        return NULL;
+    return memory_print("free some space on the primary's disk. Or keep the folder's large files "
+                        "only in the folder and on the backups: " CMD
+                        "knarr folder add %s --no-copy" CMD_END,
+        shell_word(folder->directory).text);
+}
+
 /* Under systemd, `folder add` gives a new machine the unit. NULL: the remedy of the code. */
 static char *
 remedy_for_silence(const struct folder_facts *folder)
@@ -661,8 +673,8 @@ assess_watcher(const struct folder_facts *folder, size_t index, struct health *h
             folder->is_external ? HEALTH_WATCHER_MISSING : HEALTH_WATCHER_FAILED,
             remedy_for_silence(folder), "%s%sits watcher has stopped or hangs", absence, separator);
     else if (*folder->trouble)
-        add_for_folder(health, folder, folder->code, NULL, "%s%s%s", absence, separator,
-            folder->trouble);
+        add_for_folder(health, folder, folder->code, remedy_for_trouble(folder), "%s%s%s", absence,
+            separator, folder->trouble);
     if (names)
         add_for_folder(health, folder, HEALTH_FOLDER_LEFT_OUT, left_out_remedy(folder, index),
             "network mounts and snapshots are left out: %s", names);

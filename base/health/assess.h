@@ -92,16 +92,17 @@ struct folder_facts {
     const char *uri, *directory;
     char *const *excludes; /* as in base/names/patterns.h */
     bool is_external;
-    bool is_packaged;        /* the watcher is silent, and the server is the package's service */
-    const char *unit;        /* of systemd, for an external watcher; or "" */
-    bool is_silent;          /* the watcher does not report */
-    const char *trouble;     /* the last report; "": the folder is healthy */
-    enum health_code code;   /* of that report */
-    const char *absence;     /* what away_days say about an absent folder; or NULL */
-    bool is_away;            /* they excuse it */
-    uint64_t left_out;       /* network mounts and snapshots that are not copied */
-    const char *left_out_in; /* the first of them, below the folder, a line each */
-    uint64_t incomplete;     /* entries whose rows lack an ACL or an extended attribute */
+    bool is_packaged;          /* the watcher is silent, and the server is the package's service */
+    const char *unit;          /* of systemd, for an external watcher; or "" */
+    bool is_silent;            /* the watcher does not report */
+    const char *trouble;       /* the last report; "": the folder is healthy */
+    enum health_code code;     /* of that report */
+    bool has_outgrown_primary; /* and could do without its second copy */
+    const char *absence;       /* what away_days say about an absent folder; or NULL */
+    bool is_away;              /* they excuse it */
+    uint64_t left_out;         /* network mounts and snapshots that are not copied */
+    const char *left_out_in;   /* the first of them, below the folder, a line each */
+    uint64_t incomplete;       /* entries whose rows lack an ACL or an extended attribute */
     const char *incomplete_path; /* one of them, below the folder */
     uint64_t lost;            /* files that were removed or overwritten in one large loss; or 0 */
     const char *lost_in;      /* their directories, as part of a sentence */

@@ -136,8 +136,9 @@ folders_json(const struct folders *folders)
         const struct folder *folder = &folders->at[i];
 
         json_array_append_new(json,
-            json_pack("{s:o, s:o, s:s, s:I}", "path", text_json(folder->directory), "uri",
-                text_json(folder->uri), "state", folder_state_name(folder), "complete_s",
+            json_pack("{s:o, s:o, s:s, s:b, s:I}", "path", text_json(folder->directory), "uri",
+                text_json(folder->uri), "state", folder_state_name(folder), "copy",
+                !folder->state.has_no_copy, "complete_s",
                 (json_int_t) (folder->state.current_ns / 1000000000)));
     }
     return json;

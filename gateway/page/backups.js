@@ -111,11 +111,11 @@ function row(backup, admin) {
         make("td", { role: "cell" }, admin && backup.kind !== "standby" ? pauseButton(backup) : null));
 }
 
-function folderRow({ path, uri, state, complete_s }) {
+function folderRow({ path, uri, state, copy, complete_s }) {
     const tone = state === "watching" ? "healthy" : ["starting", "comparing", "away"].includes(state) ? "busy" : "bad";
 
     return make("tr", { role: "row", class: tone },
-        make("td", { role: "rowheader" }, make("strong", {}, path), make("small", {}, uri)),
+        make("td", { role: "rowheader" }, make("strong", {}, path), make("small", {}, copy ? uri : `${uri}, no second copy`)),
         cell("State", make("span", { class: "state" }, icon(tone), state)),
         cell("Last in sync", complete_s > 0 ? ago(complete_s) : "not yet"));
 }

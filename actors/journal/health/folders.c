@@ -679,6 +679,19 @@ describe_loss(struct watched_folder *folder)
     return count > 0 ? folder->lost_text : "the folder";
 }
 
+/* Return true if the folder's copy finds no space, and placeholders are possible instead. */
+static bool
+has_outgrown_primary(struct journal *self, const struct watched_folder *folder)
+{
+    const uint64_t machine = journal_folder_number(self, MACHINE, folder->path);
+
+    return folder->code == HEALTH_FOLDER_FAILING && strstr(folder->trouble, "no space left") &&
+        folder->conf->has_copy &&
+        conf_takes_placeholders(self->conf, &(struct conf_folder){ .has_copy = false }) &&
+        conf_durable_receivers(self->conf) != 0 &&
+        (!folder->conf->is_external || machine == folder_this_machine());
+}
+
 static struct folder_facts
 facts_of(struct journal *self, struct watched_folder *folder)
 {
@@ -689,6 +702,7 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .excludes = folder->conf->excludes,
         .is_external = folder->conf->is_external,
         .is_silent = state == WATCHER_SILENT,
+        .has_outgrown_primary = state == WATCHER_ALIVE && has_outgrown_primary(self, folder),
         .absence = has_left(self, folder) ? folder->away.text.text : NULL,
         .is_away = is_away(self, folder),
         .left_out = state == WATCHER_ALIVE ? folder->left_out : 0,

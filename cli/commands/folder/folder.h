@@ -6,6 +6,7 @@
  *
  *     folder.c         folder list, watch and accept; the wait for the watchers
  *     setup.c          folder add, folder remove
+ *     space.c          what a folder needs of the primary's disk
  *     new_excludes.c   asks for --yes before new excludes remove files from a copy
  *     unit.c           the systemd unit of a watcher that the server does not start itself
  *

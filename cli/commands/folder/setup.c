@@ -11,11 +11,13 @@
 #include "base/health/remedy.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/folder/folder.h"
+#include "cli/commands/folder/space.h"
 #include "cli/commands/folder/unkept.h"
 
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
+#include "base/placeholder.h"
 #include "base/system/nofollow.h"
 #include "cli/line/arguments.h"
 #include "cli/line/exclude_options.h"
@@ -35,16 +37,19 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define KEY_FOLDERS KEY_KNARR ".folders"
 
-static int is_external; /* the option */
+static int is_external, wants_copy, wants_no_copy; /* the options */
 
 const struct poptOption folder_add_options[] = {
     INCLUDE_OPTIONS(exclude_options),
+    { "copy", 0, POPT_ARG_NONE, &wants_copy, 0, "keep a second copy of every file on the primary",
+        NULL },
+    { "no-copy", 0, POPT_ARG_NONE, &wants_no_copy, 0,
+        "keep large files only in the folder and on the backups", NULL },
     { "external", 0, POPT_ARG_NONE, &is_external, 0,
         "don't let the server read the folder; you run 'knarr folder watch' yourself", NULL },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
@@ -55,7 +60,8 @@ const struct poptOption folder_add_options[] = {
 /* ---- rights and space ------------------------------------------------------------------------ */
 
 struct contents {
-    uint64_t files, bytes;
+    uint64_t files;
+    struct space_need need;
     char unreadable[PATH_MAX]; /* the first such path; or "" */
     bool leaves_out;           /* a network mount or a snapshot */
     struct unkept unkept;
@@ -65,7 +71,8 @@ struct contents {
 struct count {
     struct copy_plan plan;
     struct contents *contents;
-    char *const *includes;
+    const struct conf *conf;
+    const struct conf_folder *folder;
     struct mounts mounts;
 };
 
@@ -73,7 +80,7 @@ struct count {
 static bool
 leave_out(const struct count *count, const char *path)
 {
-    const bool is_out = !patterns_exclude(count->includes, path, true);
+    const bool is_out = !patterns_exclude(count->folder->includes, path, true);
 
     count->contents->leaves_out |= is_out;
     return is_out;
@@ -88,6 +95,17 @@ is_left_out_mount(const void *context, const char *path)
 
     free(absolute);
     return is_out;
+}
+
+static void
+count_file(const struct count *count, const struct copy_item *item)
+{
+    char *path = memory_print("%s/%s", count->folder->target, item->path);
+
+    count->contents->files++;
+    space_add_file(&count->contents->need, count->conf, path, item->size,
+        copy_space_for(&count->plan, item));
+    free(path);
 }
 
 /* Count an entry and all below it, except what the watcher would leave out, and say so for knarr's own. */
@@ -110,9 +128,8 @@ count_entry(void *context, const struct copy_item *item)
     } else if (item->is_directory) {
         copy_list_local(&count->plan, item->path, count_entry, count);
     } else {
-        contents->files++;
+        count_file(count, item);
         unkept_examine(&contents->unkept, path);
-        contents->bytes += copy_space_for(&count->plan, item);
     }
     free(path);
 }
@@ -146,8 +163,7 @@ become(uid_t user)
 
 /* Walk the directory in a child process, with the rights of the watcher's user. */
 static struct contents
-count_as(const struct conf *conf, uid_t user, char *directory, char *const *patterns,
-    char *const *includes)
+count_as(const struct conf *conf, uid_t user, const struct conf_folder *folder)
 {
     struct contents *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -161,12 +177,13 @@ count_as(const struct conf *conf, uid_t user, char *directory, char *const *patt
     if (child == 0) {
         const struct frontend frontend = terminal_frontend(NULL);
         struct count count = { .plan = { .frontend = &frontend,
-                                   .directory = directory,
+                                   .directory = folder->path,
                                    .is_upload = true,
-                                   .excludes = patterns,
+                                   .excludes = folder->excludes,
                                    .keeps_holes = conf_keeps_holes(&conf->primary) },
             .contents = shared,
-            .includes = includes };
+            .conf = conf,
+            .folder = folder };
 
         own_secrets_read(&count.plan.secrets, frontend.conf_file);
         if (become(user))
@@ -196,78 +213,6 @@ check_rights(const struct contents *contents, const char *directory, uid_t user)
     return EXIT_DONE;
 }
 
-static bool
-add_size(void *bytes, const struct knarr_entry *entry)
-{
-    *(uint64_t *) bytes += entry->is_directory ? 0 : entry->size;
-    return true;
-}
-
-/* Return the bytes that the primary still lacks. An import may have brought the files already. */
-static uint64_t
-lacking_bytes(const struct revision *revision, const struct contents *contents, const char *uri)
-{
-    struct knarr_result result;
-    uint64_t stored = 0;
-
-    if (revision->server.knarr) {
-        knarr_list(revision->server.knarr, uri, 0, true, add_size, &stored, &result);
-        knarr_result_clear(&result);
-    }
-    return contents->bytes > stored ? contents->bytes - stored : 0;
-}
-
-enum { NEW_NAME_BYTES = 32 };
-
-static void
-choose_backup_name(const struct conf *conf, const char *wanted, char name[NEW_NAME_BYTES])
-{
-    snprintf(name, NEW_NAME_BYTES, "%s", wanted);
-    for (unsigned number = 2; conf_find_backup(conf, name); number++)
-        snprintf(name, NEW_NAME_BYTES, "%s-%u", wanted, number);
-}
-
-/* The old primary must not stay a backup, or the folder would fill its disk after all. */
-static char *
-print_way_to_larger_disk(const struct conf *conf)
-{
-    char larger[NEW_NAME_BYTES], smaller[NEW_NAME_BYTES];
-
-    if (conf->cluster.name)
-        return memory_print("Or enlarge the primary's disk on each node");
-    choose_backup_name(conf, "larger-disk", larger);
-    choose_backup_name(conf, "smaller-disk", smaller);
-    return memory_print("Or move the primary to a larger disk, and repeat this command afterwards. "
-                        "%s a new directory on that disk: " CMD
-                        "knarr backup add %s DIRECTORY" CMD_END ", then " CMD
-                        "knarr wait --on %s" CMD_END ", then " CMD
-                        "knarr promote %s --old-name %s --yes" CMD_END ", then " CMD
-                        "knarr backup remove %s" CMD_END,
-        call_has_server() ? "Choose" : "Start the server" HOW_TO_START ". Then choose", larger,
-        larger, larger, smaller, smaller);
-}
-
-/* Refuse copies that would take the last part of the primary's disk. */
-static enum exit_code
-check_space(const struct conf *conf, uint64_t bytes)
-{
-    char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
-    struct statvfs space;
-    char *way;
-
-    if (strcmp(conf->primary.kind, "local") != 0 || statvfs(conf->primary.place, &space) != 0 ||
-        bytes <= folder_free_bytes(&space))
-        return EXIT_DONE;
-    way = print_way_to_larger_disk(conf);
-    call_failed(
-        "the primary holds a second copy of the folder, and needs %s of space. %s has only %s, "
-        "apart from a reserve of %d %%. Free some space, or exclude files. %s",
-        size_text(bytes, needed), conf->primary.place,
-        size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT, way);
-    free(way);
-    return EXIT_FAILED;
-}
-
 const struct conf_folder *
 watch_find_same(const struct conf *conf, const struct conf_folder *folder)
 {
@@ -278,32 +223,46 @@ watch_find_same(const struct conf *conf, const struct conf_folder *folder)
     return NULL;
 }
 
+/* Return true if a folder needs more of the primary than before. `before` is NULL for a new one. */
+static bool
+needs_more(const struct conf_folder *before, const struct conf_folder *folder)
+{
+    return !before || (folder->has_copy && !before->has_copy) ||
+        patterns_find_missing(before->excludes, folder->excludes) ||
+        patterns_find_missing(folder->includes, before->includes);
+}
+
 enum exit_code
 watch_check_new_folders(const struct revision *revision, const struct conf *old)
 {
     const struct conf *conf = revision->conf;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, least_bytes = 0;
 
     for (size_t i = 0; i < conf->folder_count; i++) {
         const struct conf_folder *folder = &conf->folders[i];
         const struct conf_folder *before = watch_find_same(old, folder);
-        struct contents contents;
+        struct space_need need;
 
-        if (before && !patterns_find_missing(before->excludes, folder->excludes) &&
-            !patterns_find_missing(folder->includes, before->includes))
+        if (!folder->has_copy && (!before || before->has_copy) &&
+            space_check_no_copy(conf) != EXIT_DONE)
+            return EXIT_FAILED;
+        if (!needs_more(before, folder))
             continue;
-        contents = count_as(conf, geteuid(), folder->path, folder->excludes, folder->includes);
-        bytes += lacking_bytes(revision, &contents, folder->uri);
+        need = space_still_needed(count_as(conf, geteuid(), folder).need, revision->server.knarr,
+            folder->uri);
+        bytes += conf_takes_placeholders(conf, folder) ? need.without_copy : need.with_copy;
+        least_bytes += need.without_copy;
     }
-    return bytes > 0 ? check_space(conf, bytes) : EXIT_DONE;
+    return space_check_need(conf, bytes, least_bytes, "set the folder's \"copy\" to false");
 }
 
 /* ---- folder add ------------------------------------------------------------------------------ */
 
 struct new_folder {
     char *directory, *uri;
-    uid_t user; /* of the watcher */
-    bool has_unit;
+    const struct conf_folder *before; /* if it is watched already, maybe in another directory */
+    uid_t user;                       /* of the watcher */
+    bool has_unit, has_copy;
     struct contents contents;
 };
 
@@ -357,12 +316,31 @@ resolve_links(char **directory)
         close(fd);
 }
 
+static struct contents
+count_new(const struct conf *conf, const struct new_folder *folder)
+{
+    const struct conf_folder *before = folder->before;
+    char target[PATH_BYTES_MAX + 1] = "";
+    struct report report; /* the check of the revision refuses a wrong URI */
+
+    uri_to_path(view_of(folder->uri), view_of(conf->default_account), view_of(conf->default_user),
+        target, &report);
+    return count_as(conf, folder->user,
+        &(struct conf_folder){ .path = folder->directory,
+            .target = target,
+            .excludes = before && !exclude_options_are_given()
+                ? before->excludes
+                : (char **) exclude_options_patterns(),
+            .includes = before ? before->includes : NULL });
+}
+
 /* Choose the watcher's user, and check its rights and the space. */
 static enum exit_code
 examine(struct revision *revision, struct new_folder *folder)
 {
     const struct conf *conf = revision->conf;
-    const struct conf_folder *before = watch_find_configured(conf, folder->directory);
+    struct space_need need;
+    bool has_placeholders;
     struct stat top;
 
     if (!stat_top(folder->directory, &top))
@@ -370,11 +348,14 @@ examine(struct revision *revision, struct new_folder *folder)
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
     folder->user = folder->has_unit ? top.st_uid : is_external ? geteuid() : server_user(conf);
-    folder->contents = count_as(conf, folder->user, folder->directory, exclude_options_patterns(),
-        before ? before->includes : NULL);
+    folder->contents = count_new(conf, folder);
     if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
         return EXIT_FAILED;
-    return check_space(conf, lacking_bytes(revision, &folder->contents, folder->uri));
+    need = space_still_needed(folder->contents.need, revision->server.knarr, folder->uri);
+    has_placeholders =
+        conf_takes_placeholders(conf, &(struct conf_folder){ .has_copy = folder->has_copy });
+    return space_check_need(conf, has_placeholders ? need.without_copy : need.with_copy,
+        need.without_copy, wants_copy ? "give --no-copy instead of --copy" : "add --no-copy");
 }
 
 static json_t *
@@ -397,6 +378,8 @@ settings_of(const struct new_folder *folder)
         json_object_del(settings, "exclude");
     if (is_external || folder->has_unit)
         json_object_set_new(settings, "external", json_true());
+    if (!folder->has_copy)
+        json_object_set_new(settings, "copy", json_false());
     return settings;
 }
 
@@ -410,16 +393,46 @@ may_keep_versions(const struct conf *conf)
 }
 
 static void
+print_meaning_of_no_copy(void)
+{
+    text_line(stdout,
+        "The primary holds no second copy of files above %d KiB. Until a backup has such a file, "
+        "only the folder has it, and clients need a connected backup to read it.",
+        PLACEHOLDER_ABOVE_BYTES >> 10);
+}
+
+static void
+print_size(const struct new_folder *folder)
+{
+    const struct contents *contents = &folder->contents;
+    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES], held[TEXT_FIELD_BYTES];
+    const char *plural = contents->files == 1 ? "" : "s";
+
+    text_count(contents->files, files);
+    size_text(contents->need.with_copy, size);
+    if (folder->has_copy) {
+        text_advice(stdout,
+            "The primary holds a second copy: %s file%s, %s. To wait for the backups: " CMD
+            "knarr wait" CMD_END,
+            files, plural, size);
+        return;
+    }
+    print_meaning_of_no_copy();
+    if (contents->need.without_backup > 0)
+        text_line(stdout, "But no backup gets %s of these files, so the primary must hold %s.",
+            text_count(contents->need.without_backup, held),
+            contents->need.without_backup == 1 ? "it" : "them");
+    text_advice(stdout,
+        "The folder has %s file%s, %s, and needs %s on the primary. To wait for the backups: " CMD
+        "knarr wait" CMD_END,
+        files, plural, size, size_text(contents->need.without_copy, held));
+}
+
+static void
 print_added(const struct conf *conf, const struct new_folder *folder)
 {
-    char files[TEXT_FIELD_BYTES], size[TEXT_FIELD_BYTES];
-
     text_line(stdout, "Added the folder %s as %s.", folder->directory, folder->uri);
-    text_advice(stdout,
-        "The primary holds a second copy: %s file%s, %s. To wait for the backups: " CMD
-        "knarr wait" CMD_END,
-        text_count(folder->contents.files, files), folder->contents.files == 1 ? "" : "s",
-        size_text(folder->contents.bytes, size));
+    print_size(folder);
     if (folder->contents.leaves_out)
         text_advice(stdout,
             "That does not count network mounts and snapshots. To see which are left out: " CMD
@@ -443,28 +456,62 @@ watch_find_configured(const struct conf *conf, const char *directory)
     return NULL;
 }
 
-/* Replace the excludes of a folder of `old`. With fewer excludes, more files need rights and space. */
+/* A folder with a copy has no such setting, so that knarr 1.1 can still read its ov.conf. */
 static void
-change_excludes(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+set_copy(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    bool has_copy)
+{
+    char key[sizeof KEY_FOLDERS + 32];
+
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].copy", before - old->folders);
+    if (has_copy != before->has_copy)
+        revision_edit(revision, key, has_copy ? NULL : "false");
+}
+
+static void
+print_choice(const struct conf *conf, const char *directory)
+{
+    if (wants_no_copy)
+        print_meaning_of_no_copy();
+    if (wants_no_copy && conf_durable_receivers(conf) == 0)
+        text_line(stdout, "But there is no backup yet, so the primary must still hold all files.");
+    if (wants_copy || wants_no_copy)
+        text_advice(stdout, "%s %s its second copy. To wait for that: " CMD "knarr wait" CMD_END,
+            directory, wants_copy ? "gets" : "gives up");
+}
+
+/*
+ * Change the excludes of a folder of `old`, or whether it has a copy. With fewer excludes or a new copy,
+ * more files need rights and space.
+ */
+static void
+change_folder(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     struct new_folder *folder)
 {
+    const bool has_excludes = exclude_options_are_given();
     char key[sizeof KEY_FOLDERS + 32];
 
     if (strcmp(folder->uri, before->uri) != 0 || (is_external && !before->is_external))
         revision->code =
-            call_failed("%s is watched already, as %s. Only its excludes can change; for anything "
-                        "else, first run " CMD "knarr folder remove" CMD_END,
+            call_failed("%s is watched already, as %s. Only its excludes and its second copy can "
+                        "change; for anything else, first run " CMD "knarr folder remove" CMD_END,
                 before->path, before->uri);
     is_external |= before->is_external && !unit_is_available(old);
     if (revision->code == EXIT_DONE &&
-        patterns_find_missing(before->excludes, exclude_options_patterns()))
+        ((wants_copy && !before->has_copy) ||
+            (has_excludes && patterns_find_missing(before->excludes, exclude_options_patterns()))))
         revision->code = examine(revision, folder);
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
-    revision_set(revision, key, excludes_as_json());
-    if (watch_apply(revision, old, before->path))
+    if (has_excludes)
+        revision_set(revision, key, excludes_as_json());
+    set_copy(revision, old, before, folder->has_copy);
+    if (!watch_apply(revision, old, has_excludes ? before->path : NULL))
+        return;
+    if (has_excludes)
         text_advice(stdout,
             "Set the excludes of %s. To wait for the copy: " CMD "knarr wait" CMD_END,
             before->path);
+    print_choice(old, before->path);
 }
 
 /*
@@ -486,11 +533,13 @@ static void
 add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     struct new_folder *folder)
 {
-    const bool has_unit = before->is_external && !is_external && unit_is_available(old);
+    const bool only_chooses = (wants_copy || wants_no_copy) && !exclude_options_are_given();
+    const bool has_unit =
+        before->is_external && !is_external && unit_is_available(old) && !only_chooses;
     struct stat top;
 
-    if (exclude_options_are_given())
-        change_excludes(revision, old, before, folder);
+    if (only_chooses || exclude_options_are_given())
+        change_folder(revision, old, before, folder);
     else if (!has_unit)
         revision->code = call_failed("%s is watched already, as %s. To change its excludes, give "
                                      "the whole new list with --exclude or --exclude-from",
@@ -537,8 +586,9 @@ find_moved(const struct conf *conf, const char *uri)
  */
 static void
 add_moved(struct revision *revision, const struct conf *old, const struct conf_folder *before,
-    const char *directory)
+    struct new_folder *folder)
 {
+    const char *directory = folder->directory;
     const bool has_unit = before->is_external && !is_external && unit_is_available(old);
     char key[sizeof KEY_FOLDERS + 32];
     struct stat top;
@@ -549,13 +599,17 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
             before->path, shell_word(before->path).text);
     else if (!stat_top(directory, &top))
         revision->code = EXIT_FAILED;
+    else if (wants_copy && !before->has_copy)
+        revision->code = examine(revision, folder);
     if (revision->code != EXIT_DONE)
         return;
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].path", before - old->folders);
     revision_set(revision, key, json_string(directory));
+    set_copy(revision, old, before, folder->has_copy);
     if (!revision_apply(revision))
         return;
     text_line(stdout, "The folder %s is now in %s.", before->path, directory);
+    print_choice(old, directory);
     if (has_unit &&
         (unit_disable(before->path) != EXIT_DONE ||
             revive_watcher(revision, directory, before->uri, top.st_uid) != EXIT_DONE))
@@ -574,6 +628,13 @@ choose_uri(const struct call *call, const struct conf_folder *configured, const 
                                          : name);
 }
 
+/* A folder that is already watched stays as it is, unless the user chooses. */
+static bool
+will_have_copy(const struct conf_folder *before)
+{
+    return wants_copy || (!wants_no_copy && (!before || before->has_copy));
+}
+
 enum exit_code
 run_folder_add(struct call *call)
 {
@@ -581,6 +642,8 @@ run_folder_add(struct call *call)
     struct revision revision;
     char *name;
 
+    if (wants_copy && wants_no_copy)
+        return call_usage(call, "give either --copy or --no-copy");
     folder.directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL;
     if (!folder.directory)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);
@@ -597,7 +660,11 @@ run_folder_add(struct call *call)
 
         folder.uri = choose_uri(call, configured, name);
         moved = find_moved(old, folder.uri);
-        if (configured)
+        folder.before = configured ? configured : moved;
+        folder.has_copy = will_have_copy(folder.before);
+        if (wants_no_copy && space_check_no_copy(old) != EXIT_DONE)
+            revision.code = EXIT_FAILED;
+        else if (configured)
             add_again(&revision, old, configured, &folder);
         else if (moved && call->count == 1)
             revision.code =
@@ -605,7 +672,7 @@ run_folder_add(struct call *call)
                             "here, add this URI to the command; otherwise add a new URI",
                     moved->uri, moved->path);
         else if (moved && !exclude_options_are_given())
-            add_moved(&revision, old, moved, folder.directory);
+            add_moved(&revision, old, moved, &folder);
         else
             add_new(&revision, old, &folder);
         conf_free(&old);

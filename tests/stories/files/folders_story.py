@@ -963,7 +963,7 @@ def test_a_folder_leaves_a_part_of_the_primarys_disk_free(site):
     with Mounted(site, "data", 100 * MIB):
         make(site, {"big/%d" % number: os.urandom(10 * MIB) for number in range(10)})
         serve(site, keeping(site))
-        has(site.refused("folder", "add", "source", URI), "second copy", "100.0 MiB")
+        has(site.refused("folder", "add", "source", URI), "second copy", "100.0 MiB", "add --no-copy")
         has(site.refused("config", "set", "knarr.folders", json.dumps(folder(site)["folders"])), "second copy", "100.0 MiB")
         os.rename(site.path("source/big"), site.path("big"))
         site.knarr("folder", "add", "source", URI)

@@ -1,0 +1,151 @@
+#include "cli/commands/folder/space.h"
+
+#include "base/health/remedy.h"
+#include "base/memory.h"
+#include "base/placeholder.h"
+#include "cli/output/text.h"
+#include "conf/changes.h"
+#include "conf/policy.h"
+#include "transport/folder.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+static bool
+has_backup(const struct conf *conf, const char *path, uint64_t size)
+{
+    const uint64_t durable = conf_durable_receivers(conf);
+
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if ((durable >> b & 1) && !policies_match(conf->backups[b].excludes, view_of(path), size))
+            return true;
+    return false;
+}
+
+/* This foresees what the server decides in actors/journal/changes/staging.c. */
+void
+space_add_file(struct space_need *need, const struct conf *conf, const char *path, uint64_t size,
+    uint64_t bytes)
+{
+    const bool needs_only_backup =
+        size > PLACEHOLDER_ABOVE_BYTES && !policies_match(conf->redirects, view_of(path), size);
+    const bool gets_placeholder = needs_only_backup && has_backup(conf, path, size);
+
+    need->with_copy += bytes;
+    need->without_copy += gets_placeholder ? MIN(bytes, PLACEHOLDER_SPACE_BYTES) : bytes;
+    need->without_backup += needs_only_backup && !gets_placeholder;
+}
+
+static bool
+add_size(void *bytes, const struct knarr_entry *entry)
+{
+    if (!entry->is_directory)
+        *(uint64_t *) bytes += entry->is_placeholder ? PLACEHOLDER_SPACE_BYTES : entry->size;
+    return true;
+}
+
+struct space_need
+space_still_needed(struct space_need need, struct knarr *server, const char *uri)
+{
+    struct knarr_result result;
+    uint64_t stored = 0;
+
+    if (server) {
+        knarr_list(server, uri, 0, true, add_size, &stored, &result);
+        knarr_result_clear(&result);
+    }
+    need.with_copy -= MIN(need.with_copy, stored);
+    need.without_copy -= MIN(need.without_copy, stored);
+    return need;
+}
+
+static bool
+find_space(const struct conf *conf, struct statvfs *space)
+{
+    return strcmp(conf->primary.kind, "local") == 0 && statvfs(conf->primary.place, space) == 0;
+}
+
+static bool
+can_do_without_copy(const struct conf *conf)
+{
+    return conf_takes_placeholders(conf, &(struct conf_folder){ .has_copy = false });
+}
+
+enum exit_code
+space_check_no_copy(const struct conf *conf)
+{
+    if (can_do_without_copy(conf))
+        return EXIT_DONE;
+    return call_failed("%s always keeps a second copy of a folder",
+        conf->cluster.name ? "a cluster" : "a primary in a bucket");
+}
+
+/* ---- a folder that does not fit -------------------------------------------------------------- */
+
+enum { NEW_NAME_BYTES = 32 };
+
+static void
+choose_backup_name(const struct conf *conf, const char *wanted, char name[NEW_NAME_BYTES])
+{
+    snprintf(name, NEW_NAME_BYTES, "%s", wanted);
+    for (unsigned number = 2; conf_find_backup(conf, name); number++)
+        snprintf(name, NEW_NAME_BYTES, "%s-%u", wanted, number);
+}
+
+/* The old primary must not stay a backup, or the folder would fill its disk after all. */
+static char *
+print_way_to_larger_disk(const struct conf *conf)
+{
+    char larger[NEW_NAME_BYTES], smaller[NEW_NAME_BYTES];
+
+    if (conf->cluster.name)
+        return memory_print("Or enlarge the primary's disk on each node");
+    choose_backup_name(conf, "larger-disk", larger);
+    choose_backup_name(conf, "smaller-disk", smaller);
+    return memory_print("Or move the primary to a larger disk, and repeat this command afterwards. "
+                        "%s a new directory on that disk: " CMD
+                        "knarr backup add %s DIRECTORY" CMD_END ", then " CMD
+                        "knarr wait --on %s" CMD_END ", then " CMD
+                        "knarr promote %s --old-name %s --yes" CMD_END ", then " CMD
+                        "knarr backup remove %s" CMD_END,
+        call_has_server() ? "Choose" : "Start the server" HOW_TO_START ". Then choose", larger,
+        larger, larger, smaller, smaller);
+}
+
+/* Return the advice that comes before all other, with a space at its end; or "". */
+static char *
+print_way_without_copy(const struct conf *conf, bool would_fit, const char *how)
+{
+    if (!can_do_without_copy(conf))
+        return memory_print("%s", "");
+    if (would_fit)
+        return memory_print("To do without a copy of its large files, %s. ", how);
+    if (conf_durable_receivers(conf) == 0)
+        return memory_print("It can do without a copy only of the files that a backup gets. So add "
+                            "a backup, and repeat this command afterwards: " CMD
+                            "knarr backup add NAME DIRECTORY" CMD_END ". ");
+    return memory_print("Even with --no-copy, it holds files of up to %d KiB, redirected files, "
+                        "and those that no backup gets. ",
+        PLACEHOLDER_ABOVE_BYTES >> 10);
+}
+
+enum exit_code
+space_check_need(const struct conf *conf, uint64_t bytes, uint64_t least_bytes, const char *how)
+{
+    char needed[TEXT_FIELD_BYTES], available[TEXT_FIELD_BYTES];
+    struct statvfs space;
+    char *first, *last;
+
+    if (!find_space(conf, &space) || bytes <= folder_free_bytes(&space))
+        return EXIT_DONE;
+    first = print_way_without_copy(conf, least_bytes <= folder_free_bytes(&space), how);
+    last = print_way_to_larger_disk(conf);
+    call_failed("the primary needs %s for its second copy of the folder's files. %s has only %s, "
+                "apart from a reserve of %d %%. %sYou can free some space, or exclude files. %s",
+        size_text(bytes, needed), conf->primary.place,
+        size_text(folder_free_bytes(&space), available), FOLDER_FREE_PERCENT, first, last);
+    free(first);
+    free(last);
+    return EXIT_FAILED;
+}
