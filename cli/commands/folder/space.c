@@ -1,40 +1,26 @@
 #include "cli/commands/folder/space.h"
 
+#include "actors/policy/rules.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/placeholder.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
-#include "conf/policy.h"
 #include "transport/folder.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-static bool
-has_backup(const struct conf *conf, const char *path, uint64_t size)
-{
-    const uint64_t durable = conf_durable_receivers(conf);
-
-    for (unsigned b = 0; b < conf->backup_count; b++)
-        if ((durable >> b & 1) && !policies_match(conf->backups[b].excludes, view_of(path), size))
-            return true;
-    return false;
-}
-
-/* This foresees what the server decides in actors/journal/changes/staging.c. */
 void
 space_add_file(struct space_need *need, const struct conf *conf, const char *path, uint64_t size,
     uint64_t bytes)
 {
-    const bool needs_only_backup =
-        size > PLACEHOLDER_ABOVE_BYTES && !policies_match(conf->redirects, view_of(path), size);
-    const bool gets_placeholder = needs_only_backup && has_backup(conf, path, size);
+    const bool gets_placeholder = rules_allow_placeholder(conf, path, size);
 
     need->with_copy += bytes;
     need->without_copy += gets_placeholder ? MIN(bytes, PLACEHOLDER_SPACE_BYTES) : bytes;
-    need->without_backup += needs_only_backup && !gets_placeholder;
+    need->without_backup += size > PLACEHOLDER_ABOVE_BYTES && rules_backups(conf, path, size) == 0;
 }
 
 static bool
