@@ -12,7 +12,7 @@ import stat
 import owners
 import user
 from support import image
-from installation import files_below, poll
+from installation import files_below, hash_of, poll, stored_hash
 from model import ROOT, Files, is_within
 from support import tree
 from support.owners import on_machine
@@ -24,6 +24,7 @@ EXCLUDED = ".cache"
 ALARM_FILES = 20  # fewer removals raise no alarm
 PHOTOS = 24
 CAROL = owners.USERS[1]
+SMALL_BYTES = 64 << 10  # the primary always has a copy of such a file
 
 
 def local(life, path=TOP):
@@ -46,7 +47,9 @@ def put(life, path, content):
 def add(life):
     """The first file always stays, so that the folder never loses all its files."""
     put(life, TOP + "/first", b"first")
-    life.real.knarr("folder", "add", TOP, "--exclude", EXCLUDED + "/")
+    for number in range(0 if life.keeps_copy else 3):
+        put(life, TOP + "/films/%d" % number, bytes([number]) * (SMALL_BYTES + 1))
+    life.real.knarr("folder", "add", TOP, "--exclude", EXCLUDED + "/", "--copy" if life.keeps_copy else "--no-copy")
     settle(life)
 
 
@@ -86,6 +89,12 @@ def settle_metadata(life):
             life.fail("a row gives more access", "%s has %o instead of %s" % (path, modes[path], entry))
 
 
+def note_large_files(life):
+    if not life.keeps_copy:
+        life.real.without_copy.update((hash_of(content), content) for content in files_below(local(life)).values()
+                                      if len(content) > SMALL_BYTES)
+
+
 def has_arrived(life):
     def stamp(path):
         found = os.stat(local(life, path))
@@ -108,6 +117,7 @@ def settle(life, may_be_held=False):
 
     if not is_watched(life):
         return
+    note_large_files(life)
     poll(is_mirrored, "the primary has the folder's state")
     settle_metadata(life)
     others = {path: content for path, content in life.model.files.items() if not is_within(path, TOP)}
@@ -117,14 +127,17 @@ def settle(life, may_be_held=False):
 
 def settle_content(life, top):
     """Also waits for the changes below `top` that keep a file's size and time."""
-    def stored(client, path):
-        with contextlib.suppress(knarr.Error), client.open(top + "/" + path) as file:  # the watcher may be replacing it
-            return file.read()
-        return None
+    def is_stored(client, path, content):
+        with contextlib.suppress(knarr.Error):  # the watcher may be replacing it
+            if hash_of(content) in life.real.without_copy:
+                return stored_hash(client, path) == hash_of(content)
+            with client.open(path) as file:
+                return file.read() == content
+        return False
 
     def has_content():
         with life.real.client() as client:
-            return all(stored(client, path) == content for path, content in files_below(local(life, top)).items())
+            return all(is_stored(client, top + "/" + path, content) for path, content in files_below(local(life, top)).items())
 
     settle(life)
     poll(has_content, "the primary has the folder's content")

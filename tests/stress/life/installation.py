@@ -6,6 +6,7 @@ The backup NO_VERSIONS has no keep_days, and the backups in BUCKETS have no dire
 """
 
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -28,6 +29,7 @@ WORKER, NO_VERSIONS = "w", "z"
 S3_API = {"listen": "127.0.0.1:0", "keys": [s3_api.ALL], "buckets": {upload.BUCKET: ROOT}}
 CACHE = {"name": "cache", "backend": "memfs", "operations": [{"operation": "read", "priority": 10}]}
 POLL_SECONDS_MAX = 2
+ENTRY_HASH = 9  # the position of that field
 STORED_ROOT = "default/resources/"
 
 
@@ -51,6 +53,16 @@ def modes_below(directory):
     return Files({path: os.stat(os.path.join(directory, path)).st_mode for path in map(os.fsdecode, tree(directory))})
 
 
+def hash_of(content):
+    return hashlib.sha256(content).digest()
+
+
+def stored_hash(client, path):
+    """The library's own entries lack the hash."""
+    (entry,) = knarr.client.unpack(client._page("STAT", knarr.client.uri_of(path), 1)[1])
+    return entry[ENTRY_HASH] if len(entry) > ENTRY_HASH else None
+
+
 class Installation:
     def __init__(self, site, transcript, service=None):
         self.site = site
@@ -65,6 +77,7 @@ class Installation:
         self.log_start = 0  # where the log of the running server begins
         self.has_replaced_worker = False  # the worker's backup has become a disk of the server
         self.detached = set()  # backups whose disk is unmounted, or whose worker or bucket is down
+        self.without_copy = {}  # by its hash, each content of which the primary may have only a placeholder
         self.minutes_ahead = 0  # the clock of all programs
 
     def close(self):
@@ -262,6 +275,22 @@ class Installation:
             return client.stat(path).is_directory
         return False
 
+    def read(self, client, uri):
+        """Only a backup can give a client a file without a second copy. While the backups lag, its hash must do."""
+        def attempt():
+            is_lagging = set(self.states().values()) != {"idle"}
+            with contextlib.suppress(knarr.Error), client.open(uri) as file:
+                return file.read()
+            return is_lagging and self.without_copy.get(stored_hash(client, uri))
+
+        try:
+            with client.open(uri) as file:
+                return file.read()
+        except knarr.Error:
+            if not self.without_copy or stored_hash(client, uri) not in self.without_copy:
+                raise
+        return poll(attempt, "%s can be read from a backup" % uri)
+
     def files(self):
         """Reads all files through the server. An unreadable file has the error as its content."""
         found = Files()
@@ -269,8 +298,7 @@ class Installation:
             for uri in [entry.uri for entry in client.ls(recursive=True) if not entry.is_directory]:
                 path = uri.removeprefix(ROOT + "/")
                 try:
-                    with client.open(uri) as file:
-                        found[path] = file.read()
+                    found[path] = self.read(client, uri)
                 except knarr.Error as error:
                     found[path] = error
                     self.transcript.append("    read %s: %s" % (path, error))

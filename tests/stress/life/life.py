@@ -26,6 +26,7 @@ class Life:
         self.troubles = []  # the steps that follow her next command, as functions
         self.advice = []  # the commands that the user has run because knarr printed them
         self.late_recoveries = []  # the output of each `recover` among them that the model has yet to follow
+        self.keeps_copy = True  # otherwise the watched folder has no second copy, at least at times
         self.removed = 0  # files that the user has removed from the watched folder, and not confirmed
         self.dropped = None  # the disk of a former primary that may return; see returns.py
         self.last_paths = []  # of the writes that only such a disk has

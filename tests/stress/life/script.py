@@ -57,6 +57,11 @@ TOUR_OF_A_FOLLOWER = """
     write work/3.zip 70000; recover files lagging; move work old; restart
 """
 
+TOUR_WITHOUT_A_COPY = """
+    begin ab plain no_copy; save folder/a/1.txt 300; mark; pause a; detach b; save folder/a/2.txt 300; rename folder/a folder/b; check;
+    choose_copy copy; choose_copy no-copy; replace_disk b; recover all settled; promote a settled
+"""
+
 # Short lives that have failed before.
 REGRESSIONS = {
     "a change keeps its time through a crash": "begin ab plain; pause a; pause b; write 1.txt 10; mark_at_once; kill_server",
@@ -194,6 +199,7 @@ def script_of(seed, themes=None, has_buckets=False, often=None):
     script, later, files, saved = [], [], Files(), Files()
     extras = ["images"] * bool(IMAGE_THEMES.intersection(themes)) + ["s3"] * ("uploads" in themes)
     extras += ["follower"] * (seed % 4 in (0, 3))  # half of the lives with a watched folder, and half of the others
+    extras += ["no_copy"] * (seed % 6 in (0, 2))  # two thirds of the lives with a watched folder
     extras += ["hasty"] * (seed % 5 in (0, 3))
     add(" ".join(["begin", backups, "encrypted" if chance.random() < 0.2 else "plain", *extras]))
     for _ in range(FIRST_WRITES):

@@ -56,7 +56,8 @@ def require(condition):
 
 def begin(life, names, form, *extras):
     """The extras are "images" for real file systems instead of directories, "s3" for the S3 API, a "follower" of the changes,
-    and a "hasty" user."""
+    a "hasty" user, and "no_copy" for a watched folder without a second copy."""
+    life.keeps_copy = "no_copy" not in extras
     life.is_hasty = "hasty" in extras
     life.model.backups = set(names)
     life.model.is_encrypted = form == "encrypted"
@@ -227,8 +228,17 @@ def daily_change(life, server):
 
 
 def save(life, path, size, server="running"):
+    """Without a second copy, the large files are the interesting ones."""
+    more = folder.SMALL_BYTES if not life.keeps_copy and int(size) > 10 else 0
     with daily_change(life, server):
-        folder.put(life, path, random.Random(len(life.done)).randbytes(int(size)))
+        folder.put(life, path, random.Random(len(life.done)).randbytes(int(size) + more))
+
+
+def choose_copy(life, option):
+    """The folder gets its "copy" back, or has "no-copy" again, as after a promotion."""
+    require(not life.keeps_copy)
+    with daily_change(life, "running"):
+        life.real.knarr("folder", "add", folder.TOP, "--" + option)
 
 
 def tidy(life, server):

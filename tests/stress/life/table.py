@@ -46,6 +46,7 @@ STEPS = [
     Row("folders", 1, steps.dump, "dump-{number}.sql {server}"),
     Row("folders", 1, steps.mount_excluded, "{saved} {size}"),
     Row("folders", 1, steps.mount_disk),
+    Row("folders", 1, steps.choose_copy, "copy", later="choose_copy no-copy"),
     Row("owners", 2, steps.save, "{watched} {size}"),
     Row("owners", 2, steps.share, "folder {number} {server}"),
     Row("owners", 1, steps.share, "{saved} {number} {server}"),
