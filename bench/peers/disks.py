@@ -14,7 +14,8 @@ import time
 
 from machine import read, run, until
 
-FLUSHES_FIELD = 15  # see Documentation/block/stat.rst in Linux
+READ_FIELD, WRITTEN_FIELD, FLUSHES_FIELD = 2, 6, 15  # see Documentation/block/stat.rst in Linux
+SECTOR_BYTES = 512
 
 
 def serve_slow_file(image, path, flush_ms):
@@ -66,9 +67,22 @@ class Disk:
                     with path.open('rb') as file:
                         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
-    def flushes(self):
+    def counter(self, field):
         device = self.path.stat().st_dev
-        return int(read(f'/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat').split()[FLUSHES_FIELD])
+        return int(read(f'/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat').split()[field])
+
+    def flushes(self):
+        return self.counter(FLUSHES_FIELD)
+
+    def bytes_read(self):
+        return self.counter(READ_FIELD) * SECTOR_BYTES
+
+    def bytes_written(self):
+        return self.counter(WRITTEN_FIELD) * SECTOR_BYTES
+
+    def bytes_used(self):
+        space = os.statvfs(self.path)
+        return (space.f_blocks - space.f_bfree) * space.f_frsize
 
 
 @contextlib.contextmanager
