@@ -38,6 +38,7 @@ def test_only_the_two_options_change_whether_a_folder_has_a_copy(site):
         "no second copy", "only the folder has it", "4 files, 5.1 MiB", "needs 24.0 KiB")
     site.in_sync()
     same((has_copy(site), placeholders(site)), (False, LARGE))
+    has(site.knarr("config", "explain", URI + "/film.mp4"), "the backups that keep the content")
 
     site.knarr("folder", "add", "source", "--exclude", "*.raw")
     assert not has_copy(site)
