@@ -185,6 +185,8 @@ check_folder_target(struct call *call, const struct usage *usage)
 
     if (call->count != 2 || (!options.recursive && strcmp(usage->slots[0], "DIR") != 0))
         return EXIT_DONE;
+    if (!options.recursive && !call_has_server()) /* `folder add` needs none */
+        return EXIT_DONE;
     if (from == ROLE_LOCAL && to == ROLE_URI && local_is_directory(call->arguments[0]))
         return check_remote_target(call, call->arguments[1], true);
     if (from == ROLE_URI && to == ROLE_LOCAL && local_is_directory(call->arguments[1]))

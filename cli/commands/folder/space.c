@@ -6,6 +6,7 @@
 #include "base/placeholder.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
+#include "conf/places.h"
 #include "transport/folder.h"
 
 #include <stdlib.h>
@@ -46,10 +47,23 @@ space_still_needed(struct space_need need, struct knarr *server, const char *uri
     return need;
 }
 
+/* Before the first start, the primary is missing, so take the disk on which the server will make it. */
 static bool
 find_space(const struct conf *conf, struct statvfs *space)
 {
-    return strcmp(conf->primary.kind, "local") == 0 && statvfs(conf->primary.place, space) == 0;
+    char *state, *place;
+    bool is_found;
+
+    if (strcmp(conf->primary.kind, "local") != 0)
+        return false;
+    state = places_below(conf->workspace, ".knarr");
+    place = memory_print("%s", conf->primary.place);
+    while (!places_exists(state) && !places_exists(place) && strrchr(place, '/') > place)
+        *strrchr(place, '/') = '\0';
+    is_found = statvfs(place, space) == 0;
+    free(place);
+    free(state);
+    return is_found;
 }
 
 static bool

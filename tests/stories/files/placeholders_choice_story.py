@@ -69,6 +69,13 @@ def test_a_copy_that_does_not_fit_is_refused_with_the_way_that_does(site):
         await_ok(site)
 
 
+def test_the_space_is_known_before_the_first_start(site):
+    with Mounted(site, "data", DISK_BYTES):
+        make(site, TOO_MANY)
+        site.configure([keeping(site)])
+        has(site.refused("folder", "add", "source", URI, "--copy"), "needs 26.0 MiB")
+
+
 def test_the_primary_must_have_room_for_the_files_that_no_backup_gets(site):
     with Mounted(site, "data", DISK_BYTES):
         make(site, TOO_MANY)
