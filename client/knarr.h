@@ -314,8 +314,7 @@ struct knarr_entry {
     const char *attributes; /* see KNARR_ATTRIBUTES_BYTES */
     char hash[65];          /* as in knarr_result */
     uint64_t since_ns;      /* only from knarr_describe: unchanged since then; 0: not known */
-    bool
-        is_placeholder; /* the content is not on the primary, but in its folder and on the backups */
+    bool is_placeholder;    /* only its watched folder and the backups have the content */
 };
 
 /* Receives an entry, and may make other calls on the connection. */
