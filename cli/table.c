@@ -101,7 +101,8 @@ static const struct command setup_commands[] = {
         .details =
             "knarr watches the folder, and copies each change to the server and its backups.\n"
             "The copy is at PATH, or else under the folder's own name. If a folder has moved,\n"
-            "give its new directory, and then the absolute path of the old one." },
+            "give its new directory, and then the absolute path of the old one.\n"
+            "A new folder gets no second copy if that takes over half of the free space." },
     { "folder list", "", "List the watched folders and their state", "knarr folder list", CONNECTS,
         0, 0, .run = run_folder_list, .options = json_option },
     { "folder remove", "DIR", "Stop watching a folder, without deleting any file",

@@ -334,7 +334,7 @@ count_new(const struct conf *conf, const struct new_folder *folder)
             .includes = before ? before->includes : NULL });
 }
 
-/* Choose the watcher's user, and check its rights and the space. */
+/* Choose the watcher's user and whether a new folder has a copy, and check the rights and the space. */
 static enum exit_code
 examine(struct revision *revision, struct new_folder *folder)
 {
@@ -352,6 +352,8 @@ examine(struct revision *revision, struct new_folder *folder)
     if (check_rights(&folder->contents, folder->directory, folder->user) != EXIT_DONE)
         return EXIT_FAILED;
     need = space_still_needed(folder->contents.need, revision->server.knarr, folder->uri);
+    if (!folder->before && !wants_copy && space_is_scarce(conf, need.with_copy))
+        folder->has_copy = false;
     has_placeholders =
         conf_takes_placeholders(conf, &(struct conf_folder){ .has_copy = folder->has_copy });
     return space_check_need(conf, has_placeholders ? need.without_copy : need.with_copy,
@@ -417,6 +419,8 @@ print_size(const struct new_folder *folder)
             files, plural, size);
         return;
     }
+    if (!wants_no_copy)
+        text_line(stdout, "A copy of it would take more than half of the primary's free space.");
     print_meaning_of_no_copy();
     if (contents->need.without_backup > 0)
         text_line(stdout, "But no backup gets %s of these files, so the primary must hold %s.",

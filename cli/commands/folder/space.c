@@ -72,6 +72,15 @@ can_do_without_copy(const struct conf *conf)
     return conf_takes_placeholders(conf, &(struct conf_folder){ .has_copy = false });
 }
 
+bool
+space_is_scarce(const struct conf *conf, uint64_t copy_bytes)
+{
+    struct statvfs space;
+
+    return can_do_without_copy(conf) && find_space(conf, &space) && space.f_blocks > 0 &&
+        copy_bytes > MIN(space.f_bavail * space.f_frsize / 2, folder_free_bytes(&space));
+}
+
 enum exit_code
 space_check_no_copy(const struct conf *conf)
 {

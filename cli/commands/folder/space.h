@@ -23,6 +23,9 @@ void space_add_file(struct space_need *, const struct conf *, const char *path, 
 /* Subtract what the primary has already, as after an import. The server may be NULL. */
 struct space_need space_still_needed(struct space_need, struct knarr *server, const char *uri);
 
+/* Return true if a new folder should do without a copy, which would take over half of the free space. */
+bool space_is_scarce(const struct conf *, uint64_t copy_bytes);
+
 /* Refuse a folder without a copy on a server that always keeps one. */
 enum exit_code space_check_no_copy(const struct conf *);
 

@@ -963,7 +963,7 @@ def test_a_folder_leaves_a_part_of_the_primarys_disk_free(site):
     with Mounted(site, "data", 100 * MIB):
         make(site, {"big/%d" % number: os.urandom(10 * MIB) for number in range(10)})
         serve(site, keeping(site))
-        has(site.refused("folder", "add", "source", URI), "second copy", "100.0 MiB", "add --no-copy")
+        has(site.refused("folder", "add", "source", URI, "--copy"), "second copy", "100.0 MiB")
         has(site.refused("config", "set", "knarr.folders", json.dumps(folder(site)["folders"])), "second copy", "100.0 MiB")
         os.rename(site.path("source/big"), site.path("big"))
         site.knarr("folder", "add", "source", URI)
@@ -995,7 +995,7 @@ def test_a_folder_that_does_not_fit_gets_the_way_to_a_larger_disk(site, is_fresh
             site.knarr("folder", "add", "other")
             site.in_sync()
             assert site.stop() == 0
-        refusal = site.refused("folder", "add", "source")
+        refusal = site.refused("folder", "add", "source", "--copy")
         assert ("Start the server" in refusal) != is_fresh
         if not is_fresh:
             site.start()
@@ -1096,7 +1096,7 @@ def test_an_encrypted_primary_needs_space_for_the_holes_too(site):
         os.truncate(site.path("source/vm.img"), 130 * MIB)
         encrypt(site, keeping(site))
         site.start()
-        has(site.refused("folder", "add", "source", URI), "needs 130.0 MiB")
+        has(site.refused("folder", "add", "source", URI, "--copy"), "needs 130.0 MiB")
         site.stop()
 
 

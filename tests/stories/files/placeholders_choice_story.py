@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 
 import pytest
 
@@ -54,6 +55,18 @@ def test_only_the_two_options_change_whether_a_folder_has_a_copy(site):
     assert not has_copy(site)
 
 
+@pytest.mark.parametrize("share", [0.45, 0.55, 1.5])
+def test_a_new_folder_gets_no_copy_that_would_take_more_than_half_of_the_free_space(site, share):
+    with Mounted(site, "data", DISK_BYTES):
+        serve(site, keeping(site))
+        site.write("first", "makes the journal take its space", "--wait")
+        make(site, {"film.mp4": photo(1, int(share * shutil.disk_usage(site.path("data")).free))})
+        said = site.knarr("folder", "add", "source", URI)
+        site.in_sync()
+        mirrored(site)
+        same(("more than half" in said, not has_copy(site), bool(placeholders(site))), 3 * (share > 0.5,))
+
+
 def test_a_copy_that_does_not_fit_is_refused_with_the_way_that_does(site):
     with Mounted(site, "data", DISK_BYTES):
         make(site, TOO_MANY)
@@ -81,7 +94,7 @@ def test_the_primary_must_have_room_for_the_files_that_no_backup_gets(site):
         make(site, TOO_MANY)
         site.configure([])
         site.start()
-        has(site.refused("folder", "add", "source", URI, "--no-copy"), "So add a backup", "knarr backup add NAME DIRECTORY")
+        has(site.refused("folder", "add", "source", URI), "So add a backup", "knarr backup add NAME DIRECTORY")
         site.knarr("backup", "add", "b1", site.path("b1"))
         site.knarr("config", "set", "backup.b1.excludes", json.dumps([{"type": "FileExtensionPolicy", "extensions": [r"\.mp4$"]}]))
         has(site.refused("folder", "add", "source", URI, "--no-copy"), "needs 25.0 MiB", "those that no backup gets")
