@@ -35,7 +35,9 @@ def printed_command(output):
 
 
 def counts(said):
-    return {heading: int(count) for heading, count in re.findall(r"^([A-Z].*): (\d+) files?$", said, re.M)}
+    """Root is also warned if the backup is at a worker, which unvouched_story.py covers."""
+    found = re.findall(r"^([A-Z].*): (\d+) files?$", said, re.M)
+    return {heading: int(count) for heading, count in found if not (AT_WORKERS and heading.startswith("Perhaps forged"))}
 
 
 def watching_since_an_hour(site, files):
@@ -76,9 +78,9 @@ def test_an_undo_shows_a_few_names_of_each_kind_and_lists_them_all(site):
     said = site.knarr(*words, code=1)
     same(counts(said), {"Brought back": 10, "Replaced, with the newer content kept as a version": 30, "Not replaced": 1,
                         "New since that time, and not deleted": 11})
-    assert len(said.splitlines()) < 30 and re.search(r"restored 40 files as of [-\d]+ [:\d]+;", said), said
+    assert len(said.splitlines()) < (40 if AT_WORKERS else 30) and re.search(r"restored 40 files as of [-\d]+ [:\d]+;", said), said
     listed = whole_list(said)
-    same(len(listed.splitlines()), 52)
+    same(sum("may be forged" not in line for line in listed.splitlines()), 52)
     has(listed, "\\x1b[2J\\x0aread me is new", *(source(site, name) for name in [*MANY, *locked]))
     assert contents(site).items() > {**MANY, **locked}.items()
 
