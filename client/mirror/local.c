@@ -9,7 +9,6 @@
 #include "client/result.h"
 #include "conf/places.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -99,8 +98,7 @@ local_open_top(const char *path)
     if (fd < 0 || geteuid() != 0)
         return fd;
     other = fstat(fd, &found) == 0 ? nofollow_open_top(path, found.st_uid) : -1;
-    is_same = other >= 0 && fstat(other, &trusted) == 0 && trusted.st_dev == found.st_dev &&
-        trusted.st_ino == found.st_ino;
+    is_same = other >= 0 && fstat(other, &trusted) == 0 && local_is_same(&trusted, &found);
     if (other >= 0)
         close(other);
     if (is_same)
@@ -194,33 +192,80 @@ local_keep_owner(int fd, int directory, const char *replaced)
         local_give_owner(fd, &model);
 }
 
-static int
-make_directory(int parent, const char *name, mode_t mode, bool inherits)
+DIR *
+local_open_listing(int directory)
 {
-    const bool is_new = mkdirat(parent, name, mode) == 0;
-    struct stat model;
+    const int fd = nofollow_open(directory, "", O_RDONLY | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
+
+    if (!stream && fd >= 0)
+        close(fd);
+    return stream;
+}
+
+const char *
+local_next_name(DIR *stream)
+{
+    for (const struct dirent *entry; stream && (entry = readdir(stream));)
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            return entry->d_name;
+    return NULL;
+}
+
+static bool
+has_entries(int directory)
+{
+    DIR *stream = local_open_listing(directory);
+    const bool has_one = local_next_name(stream);
+
+    if (stream)
+        closedir(stream);
+    return has_one;
+}
+
+/*
+ * No call both creates and opens a directory, so root takes it for new only if it is empty. Otherwise:
+ *
+ *     1. We create Eve's directory in a shared one.
+ *     2. She exchanges it for Bob's private directory.
+ *     3. We open that, and make her its owner.
+ */
+int
+local_create_directory(int parent, const char *name, mode_t mode, bool *is_new)
+{
     int fd;
 
-    if (!is_new && errno != EEXIST)
+    *is_new = mkdirat(parent, name, mode) == 0;
+    if (!*is_new && errno != EEXIST)
         return -1;
     fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 && !is_new)
+    if (fd < 0 && !*is_new)
         errno = EEXIST;
-    if (fd >= 0 && is_new && inherits && fstat(parent, &model) == 0)
-        local_give_owner(fd, &model);
+    if (fd < 0 || (*is_new && geteuid() == 0 && has_entries(fd)))
+        *is_new = false;
     return fd;
 }
 
 int
 local_make_directory(int parent, const char *name, mode_t mode)
 {
-    return make_directory(parent, name, mode, inherits_owners);
+    bool is_new;
+    const int fd = local_create_directory(parent, name, mode, &is_new);
+
+    if (is_new)
+        local_keep_owner(fd, parent, NULL);
+    return fd;
 }
 
 int
-local_make_private_directory(int parent, const char *name)
+local_make_private_directory(int parent, const char *name, const struct stat *model)
 {
-    return make_directory(parent, name, S_IRWXU, geteuid() == 0);
+    bool is_new;
+    const int fd = local_create_directory(parent, name, S_IRWXU, &is_new);
+
+    if (is_new && geteuid() == 0)
+        local_give_owner(fd, model);
+    return fd;
 }
 
 /* Give a new link its time, its owner and its final name. Return 0 or an errno. */
@@ -295,6 +340,12 @@ local_is_alias(const char *path)
     is_alias = !entry;
     closedir(stream);
     return is_alias;
+}
+
+bool
+local_is_same(const struct stat *one, const struct stat *other)
+{
+    return one->st_dev == other->st_dev && one->st_ino == other->st_ino;
 }
 
 uint64_t

@@ -9,6 +9,7 @@
 
 #include "client/knarr.h"
 
+#include <dirent.h>
 #include <sys/stat.h>
 
 /*
@@ -72,15 +73,26 @@ void local_give_owner(int fd, const struct stat *model);
  * While this is set, an entry that replaces nothing gets the owner and the group of its directory.
  */
 void local_inherit_owners(bool);
-/* Create a directory unless it exists, and open it with O_PATH. -1: see errno. */
+/*
+ * Create a directory unless it exists, and open it with O_PATH. -1: see errno. Unless `*is_new`, it may
+ * be anybody's, and must not be given away.
+ */
+int local_create_directory(int parent, const char *name, mode_t, bool *is_new);
+/* The same, with the owner that local_inherit_owners() has chosen. */
 int local_make_directory(int parent, const char *name, mode_t);
-/* Likewise one that is closed to all but us, or if we are root, to all but the parent's owner. */
-int local_make_private_directory(int parent, const char *name);
+/* Likewise one that is closed to all but us, or if we are root, to all but the model's owner. */
+int local_make_private_directory(int parent, const char *name, const struct stat *model);
 /* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
 int local_make_link(const char *target, struct tree_file, uint64_t mtime_ns);
 
+/* Begin to list an open directory; or NULL. End with closedir(). */
+DIR *local_open_listing(int directory);
+/* Return the next name other than "." and "..", or NULL. The stream may be NULL. */
+const char *local_next_name(DIR *);
+
 bool local_is_directory(const char *path); /* follows links */
 bool local_is_link(const char *path);
+bool local_is_same(const struct stat *, const struct stat *); /* the same inode */
 /* Return true if the path leads to an entry with another name: "a" for "A" on exFAT. */
 bool local_is_alias(const char *path);
 #define LOCAL_LINK_IN_THE_WAY "a symbolic link is in the way"

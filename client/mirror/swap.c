@@ -8,7 +8,6 @@
 #include "client/mirror/shared_sync.h"
 #include "client/mirror/symlink.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -27,13 +26,14 @@ enum { READ_BYTES = 1 << 16 };
 /* ---- hashes ---------------------------------------------------------------------------------- */
 
 static bool
-hash_file(struct content_hash *sum, struct tree_file file, uint64_t size)
+hash_file(struct content_hash *sum, struct tree_file file, uint64_t size, struct stat *found)
 {
     const int fd = nofollow_open_file(file.top_fd, file.below);
     char block[READ_BYTES];
 
     if (fd < 0)
         return false;
+    fstat(fd, found);
     for (ssize_t got; size > 0; size -= (uint64_t) got) {
         got = read(fd, block, MIN(size, sizeof block));
         if (got <= 0)
@@ -45,10 +45,10 @@ hash_file(struct content_hash *sum, struct tree_file file, uint64_t size)
 }
 
 static bool
-hash_link(struct content_hash *sum, struct tree_file link)
+hash_link(struct content_hash *sum, struct tree_file link, struct stat *found)
 {
     char target[PATH_MAX];
-    const ssize_t length = symlink_read(link, target, &(struct stat){ 0 });
+    const ssize_t length = symlink_read(link, target, found);
 
     if (length > 0)
         content_hash_add(sum, target, (size_t) length);
@@ -56,12 +56,15 @@ hash_link(struct content_hash *sum, struct tree_file link)
 }
 
 struct view
-swap_hash(struct tree_file file, uint64_t size, uint8_t hash[CONTENT_HASH_BYTES])
+swap_hash(struct tree_file file, const struct stat *seen, uint64_t size,
+    uint8_t hash[CONTENT_HASH_BYTES])
 {
     struct content_hash *sum = content_hash_new();
+    struct stat found = { .st_ino = 0 };
 
     memset(hash, 0, CONTENT_HASH_BYTES);
-    if (hash_link(sum, file) || hash_file(sum, file, size))
+    if ((hash_link(sum, file, &found) || hash_file(sum, file, size, &found)) &&
+        local_is_same(&found, seen))
         content_hash_result(sum, hash);
     content_hash_free(&sum);
     return content_hash_view(hash);
@@ -192,15 +195,12 @@ remove_if_left_over(int directory, const char *name)
 void
 swap_remove_leftovers(const struct swap *self)
 {
-    const int fd = nofollow_open(self->directory, "", O_RDONLY | O_DIRECTORY);
-    DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
+    DIR *stream = local_open_listing(self->directory);
 
-    for (const struct dirent *entry; stream && (entry = readdir(stream));)
-        remove_if_left_over(self->directory, entry->d_name);
+    for (const char *name; (name = local_next_name(stream));)
+        remove_if_left_over(self->directory, name);
     if (stream)
         closedir(stream);
-    else if (fd >= 0)
-        close(fd);
 }
 
 bool
@@ -271,17 +271,40 @@ swap_close(struct swap *self)
 
 /* ---- an old file that must stay -------------------------------------------------------------- */
 
-/* Create the directories of a relative path, and open the last. Closes `directory`. */
+static bool
+is_foreign(int directory, const struct stat *base)
+{
+    struct stat found;
+
+    return fstat(directory, &found) != 0 ||
+        (found.st_uid != base->st_uid && found.st_uid != geteuid());
+}
+
+/*
+ * Create the directories of a relative path below REPLACED, and open the last. Closes `directory`.
+ * In a shared directory, anybody may have made REPLACED itself. So what we make goes to the owner of
+ * `directory`, and we enter nobody else's directory below REPLACED.
+ */
 static int
 make_parents(struct tasks *tasks, int directory, const char *path)
 {
+    const char *const below_replaced = path + strlen(REPLACED);
+    struct stat base = { .st_uid = geteuid(), .st_gid = getegid() };
+
+    if (directory >= 0)
+        fstat(directory, &base);
     for (const char *end; directory >= 0 && (end = strchr(path, '/')); path = end + 1) {
         char *name = memory_copy(path, (size_t) (end - path));
         const int parent = directory;
 
-        directory = local_make_private_directory(parent, name);
+        directory = local_make_private_directory(parent, name, &base);
         if (directory >= 0)
             tasks_sync_later(tasks, parent, NULL);
+        if (directory >= 0 && path > below_replaced && is_foreign(directory, &base)) {
+            close(directory);
+            directory = -1;
+            errno = EEXIST;
+        }
         close(parent);
         free(name);
     }

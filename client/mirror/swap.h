@@ -47,9 +47,10 @@ struct swap {
 
 /*
  * Hash the first `size` bytes of a file, or the target of a link. The result is empty for any other
- * entry, and after an error.
+ * entry, after an error, and if the name no longer leads to the entry that we have `seen`.
  */
-struct view swap_hash(struct tree_file, uint64_t size, uint8_t hash[CONTENT_HASH_BYTES]);
+struct view swap_hash(struct tree_file, const struct stat *seen, uint64_t size,
+    uint8_t hash[CONTENT_HASH_BYTES]);
 
 /* Each of these steps returns false after a failure; see `error`. Always end with swap_close(). */
 bool swap_open(struct swap *, struct tree_file target, struct tasks *);

@@ -21,7 +21,6 @@
 #include "client/mirror/shared_sync.h"
 #include "client/result.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -30,8 +29,13 @@
 
 struct known_directory {
     UT_hash_handle hh;
-    dev_t device; /* with `inode`, what we have checked; somebody may swap the directory later */
-    ino_t inode;  /* 0: it is not checked yet */
+    /*
+     * What we have checked, because somebody may swap the directory later. Her new one may even get the
+     * number of the inode that she has removed, but not its owner.
+     */
+    dev_t device;
+    ino_t inode; /* 0: it is not checked yet */
+    uid_t owner;
     bool is_exposed;
     bool is_at_fault;    /* for that, rather than a directory above it */
     bool is_previewed;   /* a dry run has listed its correction */
@@ -56,10 +60,14 @@ know(struct restore_folder *folder, struct view path)
 }
 
 static void
-note_verdict(struct known_directory *known, const struct stat *found, bool is_exposed)
+note_verdict(struct known_directory *known, int fd, bool is_exposed)
 {
-    known->device = found->st_dev;
-    known->inode = found->st_ino;
+    struct stat found = { .st_ino = 0 };
+
+    fstat(fd, &found);
+    known->device = found.st_dev;
+    known->inode = found.st_ino;
+    known->owner = found.st_uid;
     known->is_exposed = is_exposed;
 }
 
@@ -265,11 +273,12 @@ is_exposed(struct restore_task *task, const char *path, int fd)
 
     if (fstat(fd, &found) != 0)
         return false; /* then we cannot write there, either */
-    if (known->inode == found.st_ino && known->device == found.st_dev)
+    if (known->inode == found.st_ino && known->device == found.st_dev &&
+        known->owner == found.st_uid)
         return known->is_exposed;
     is_below_exposed = is_parent_exposed(task, path, -1);
     known->is_at_fault = with_stored_directory(task, path, fd, is_at_fault);
-    note_verdict(known, &found, is_below_exposed || known->is_at_fault);
+    note_verdict(known, fd, is_below_exposed || known->is_at_fault);
     return known->is_exposed;
 }
 
@@ -327,23 +336,16 @@ restore_name_exposed(const struct restore *self)
 static bool
 is_empty_top(int top_fd)
 {
-    const int fd = nofollow_open(top_fd, "", O_RDONLY | O_DIRECTORY);
-    DIR *stream = fd >= 0 ? fdopendir(fd) : NULL;
-    const struct dirent *entry;
+    DIR *stream = local_open_listing(top_fd);
+    const char *name;
 
-    if (!stream) {
-        if (fd >= 0)
-            close(fd);
+    if (!stream)
         return false;
-    }
     do {
-        entry = readdir(stream);
-    } while (entry &&
-        (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-            strcmp(entry->d_name, "lost+found") == 0 ||
-            strcmp(entry->d_name, INTERNAL_PREFIX) == 0));
+        name = local_next_name(stream);
+    } while (name && (strcmp(name, "lost+found") == 0 || strcmp(name, INTERNAL_PREFIX) == 0));
     closedir(stream);
-    return !entry;
+    return !name;
 }
 
 static bool
@@ -353,8 +355,7 @@ adopt_top(struct job *self)
         self->metadata.mode &= self->existing.found.st_mode | S_IFMT;
     self->is_silent = true;
     if (correct(self))
-        note_verdict(know(&self->restore->folder, view_of(self->path)), &self->existing.found,
-            false);
+        note_verdict(know(&self->restore->folder, view_of(self->path)), self->local.top_fd, false);
     return true;
 }
 
@@ -385,14 +386,12 @@ make_in(struct job *self, int parent)
     const char *name = local_name(self->local.path);
     struct metadata writable;
     unsigned shortfalls = 0;
-    struct stat found;
+    bool is_new;
     int fd;
 
     job_prepare_metadata(self, parent);
-    if (mkdirat(parent, name, S_IRWXU) != 0)
-        return errno == EEXIST ? local_make_directory(parent, name, S_IRWXU) : -1;
-    fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &found) != 0)
+    fd = local_create_directory(parent, name, S_IRWXU, &is_new);
+    if (!is_new)
         return fd;
     writable = self->metadata;
     writable.mode |= S_IRWXU;
@@ -402,7 +401,7 @@ make_in(struct job *self, int parent)
         return -1;
     }
     job_note_shortfalls(self, shortfalls);
-    note_verdict(know(&self->restore->folder, view_of(self->path)), &found, false);
+    note_verdict(know(&self->restore->folder, view_of(self->path)), fd, false);
     return fd;
 }
 

@@ -240,7 +240,7 @@ begins_with_wanted(const struct job *self)
     char text[sizeof self->wanted->hash];
 
     if (size < self->wanted->size || S_ISLNK(found->st_mode) != symlink_is_marked(self->wanted) ||
-        swap_hash(self->local, self->wanted->size, hash).length == 0)
+        swap_hash(self->local, found, self->wanted->size, hash).length == 0)
         return false;
     if (self->earlier)
         return rollback_had_content(&self->task->rollback, self->path, content_hash_view(hash));
@@ -309,7 +309,7 @@ is_kept_by_backup(const struct job *self)
     uint8_t hash[CONTENT_HASH_BYTES];
 
     return self->restore->asks_backups &&
-        swap_hash(self->local, (uint64_t) found->st_size, hash).length > 0 &&
+        swap_hash(self->local, found, (uint64_t) found->st_size, hash).length > 0 &&
         stays_as_version(self, hash);
 }
 

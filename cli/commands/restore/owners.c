@@ -266,13 +266,10 @@ guess_for_existing(const struct job *self, const struct metadata *found)
 static struct comparison
 compare(const struct job *self, int fd)
 {
-    const struct stat *seen = &self->existing.found;
     struct comparison both = { .wanted = self->metadata };
     struct stat found;
 
-    if (fd < 0 || fstat(fd, &found) != 0)
-        both.error = errno;
-    else if (found.st_dev != seen->st_dev || found.st_ino != seen->st_ino)
+    if (fd < 0 || fstat(fd, &found) != 0 || !local_is_same(&found, &self->existing.found))
         both.error = ESTALE;
     else
         both.error = metadata_read(&both.found, fd, &found);
@@ -305,13 +302,17 @@ gives_less(const struct metadata *one, const struct metadata *other)
     return gives_more(other, one);
 }
 
-/* Ask a question about the existing entry's metadata and the wanted one. False after an error. */
+/*
+ * Ask a question about the existing entry's metadata and the wanted one. If its name leads elsewhere
+ * now, the answer is yes, or Eve could pass any check by renaming the entry for that moment. It is no
+ * after another error.
+ */
 static bool
 ask(const struct job *self, bool (*question)(const struct metadata *, const struct metadata *))
 {
     const int fd = open_existing(self);
     struct comparison both = compare(self, fd);
-    const bool answer = !both.error && question(&both.found, &both.wanted);
+    const bool answer = both.error ? both.error == ESTALE : question(&both.found, &both.wanted);
 
     metadata_fini(&both.found);
     if (fd >= 0)

@@ -77,7 +77,7 @@ create_list(struct summary *self)
 
     errno = ENOENT;
     if (top_fd >= 0 && fstat(top_fd, &self->top) == 0)
-        self->directory = local_make_private_directory(top_fd, INTERNAL_PREFIX);
+        self->directory = local_make_private_directory(top_fd, INTERNAL_PREFIX, &self->top);
     if (self->directory >= 0)
         self->fd = openat(self->directory, self->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
             S_IRUSR | S_IWUSR);

@@ -298,15 +298,10 @@ access_make_directory(int parent, const char *name, const char *path, mode_t mod
     const struct stored_access *access)
 {
     const mode_t harmless = narrow_for_any_group(mode) & ~(mode_t) (S_IWGRP | S_IWOTH);
-    const bool is_new = mkdirat(parent, name, harmless) == 0;
-    int fd;
+    bool is_new;
+    const int fd = local_create_directory(parent, name, harmless, &is_new);
 
-    if (!is_new && errno != EEXIST)
-        return -1;
-    fd = openat(parent, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0 && !is_new)
-        errno = EEXIST;
-    if (fd >= 0 && is_new) {
+    if (is_new) {
         keep_owner(fd, parent, NULL, path, S_IFDIR | mode, access);
         access_set_new(fd, mode, access);
     }
