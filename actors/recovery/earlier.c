@@ -18,6 +18,7 @@
 #include "conf/gateway/key_list.h"
 
 #include <sys/param.h>
+#include <sys/stat.h>
 
 struct earlier {
     struct recovery_run *run;
@@ -121,6 +122,8 @@ add_version(void *earlier, const char *path, const struct past_version *version)
 {
     struct earlier *self = earlier;
     const struct message_item *row = version->row;
+    const struct recovery_destination *destination = self->run->destination;
+    struct message_item closed;
 
     if (version->has_gap && run_covers(self->run, path))
         summary_note(self->run, NOTE_UNCERTAIN, path, NULL);
@@ -132,6 +135,11 @@ add_version(void *earlier, const char *path, const struct past_version *version)
     }
     if (row->kind == PUT)
         try_key(self, path, row);
+    if (row->kind == MKDIR && version->has_gap && destination && destination->extraction) {
+        closed = *row; /* as it may have been by then */
+        closed.mode &= S_IRWXU;
+        row = &closed;
+    }
     self->row_count++;
     source_add_earlier(self->run, &self->backups[version->backup], row);
     return true;

@@ -8,19 +8,21 @@
 #include "base/mtime.h"
 #include "base/names/shell.h"
 #include "cli/line/options.h"
+#include "cli/line/text_set.h"
 #include "cli/line/watched_path.h"
 #include "cli/output/text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 static struct {
     struct earlier_time time; /* at_ns 0: the present */
     struct bytes warnings;    /* why each backup does not cover the time; each with a NUL */
     struct bytes failed;      /* the backups whose failure is printed; each with a NUL */
-    char last_gap[URI_BYTES_MAX + 1];
-    bool is_uncertain, has_gap;
+    struct text_set *gaps;    /* the names that we have printed */
+    bool is_uncertain, has_closed_directory;
 } past;
 
 static enum knarr_outcome
@@ -245,7 +247,7 @@ past_connect_now(struct call *call, const char *uri, char path[PATH_BYTES_MAX + 
 enum exit_code
 past_exit_code(enum exit_code code)
 {
-    return code == EXIT_DONE && (past.is_uncertain || past.has_gap) ? EXIT_FAILED : code;
+    return code == EXIT_DONE && (past.is_uncertain || past.gaps) ? EXIT_FAILED : code;
 }
 
 struct earlier_time
@@ -276,10 +278,8 @@ note_uncertainty(const struct earlier_listing *listing, const struct knarr_resul
 void
 past_note_gap(const char *name)
 {
-    if (strcmp(past.last_gap, name) != 0)
+    if (text_set_add(&past.gaps, name))
         call_failed("%s may have had a version at that time that no backup has seen", name);
-    snprintf(past.last_gap, sizeof past.last_gap, "%s", name);
-    past.has_gap = true;
 }
 
 enum knarr_outcome
@@ -384,9 +384,18 @@ struct walk {
     knarr_found *found;
     void *context;
     enum history_scope scope;
-    bool skips_hidden, exists;
+    bool skips_hidden, is_for_download, exists;
     char path[PATH_BYTES_MAX + 1];
 };
+
+static void
+close_directory(struct knarr_entry *entry)
+{
+    if (!past.has_closed_directory)
+        call_notice("a directory without its version of that time is closed to group and others");
+    past.has_closed_directory = true;
+    entry->mode &= S_IRWXU;
+}
 
 static bool
 pass_entry(void *context, const struct earlier_entry *found)
@@ -394,12 +403,15 @@ pass_entry(void *context, const struct earlier_entry *found)
     struct walk *self = context;
     const char *below = found->path + strnlen(found->path, strlen(self->path));
     const bool is_entered = !*below && found->entry.is_directory && self->scope != SCOPE_PATH;
+    struct knarr_entry entry = found->entry;
 
+    if (self->is_for_download && earlier_lacks_mode(found))
+        close_directory(&entry);
     self->exists = true;
     if (!*below && !is_entered)
         self->scope = SCOPE_PATH;
     return is_entered || (self->skips_hidden && strstr(below, "/.")) ||
-        self->found(self->context, &found->entry);
+        self->found(self->context, &entry);
 }
 
 static enum knarr_outcome
@@ -432,6 +444,22 @@ past_ls(struct knarr *knarr, const char *uri, uint64_t depth, bool hidden, knarr
         &(struct walk){ found, context, depth == 0 ? SCOPE_TREE : SCOPE_CHILDREN,
             .skips_hidden = !hidden },
         result);
+}
+
+enum knarr_outcome
+past_stat_for_download(struct knarr *knarr, const char *uri, knarr_found *found, void *context,
+    struct knarr_result *result)
+{
+    return walk(knarr, uri, &(struct walk){ found, context, SCOPE_PATH, .is_for_download = true },
+        result);
+}
+
+enum knarr_outcome
+past_ls_for_download(struct knarr *knarr, const char *uri, knarr_found *found, void *context,
+    struct knarr_result *result)
+{
+    return walk(knarr, uri,
+        &(struct walk){ found, context, SCOPE_CHILDREN, .is_for_download = true }, result);
 }
 
 /* ---- content --------------------------------------------------------------------------------- */

@@ -52,7 +52,8 @@ on_receipt(void *line, const char *uri, const struct knarr_result *result)
 struct frontend
 terminal_frontend(struct progress *line)
 {
-    static const struct past_reader past = { past_stat, past_ls, past_get, past_may_replace };
+    static const struct past_reader past = { past_stat_for_download, past_ls_for_download, past_get,
+        past_may_replace };
 
     return (struct frontend){
         .conf_file = options.config,

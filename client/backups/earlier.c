@@ -69,6 +69,12 @@ earlier_is_same(const struct earlier_entry *self, const struct knarr_entry *pres
         (present->is_directory || has_content(self, present));
 }
 
+bool
+earlier_lacks_mode(const struct earlier_entry *self)
+{
+    return self->has_gap && self->entry.is_directory;
+}
+
 static enum page_step
 on_entry(struct progress *self, const struct message_past_entry *m, struct texts *texts)
 {

@@ -61,6 +61,12 @@ struct earlier_entry *earlier_copy(const struct earlier_entry *);
 /* Return true if the primary's entry, from knarr_describe(), has this content, mode and attributes. */
 bool earlier_is_same(const struct earlier_entry *, const struct knarr_entry *present);
 
+/*
+ * Return true for a directory whose version at the time the backups have missed or thinned out. It may
+ * have been closed by then, and have hidden newer files. An older file is harmless with its own mode.
+ */
+bool earlier_lacks_mode(const struct earlier_entry *);
+
 /* A request for a listing. Fill in everything but `is_uncertain`. */
 struct earlier_listing {
     struct earlier_time time;

@@ -314,7 +314,7 @@ list_remote(struct copy_plan *self, const struct copy_item *directory, struct co
     if (self->changes)
         batch_settle(self->changes, uri);
     if (self->frontend->past)
-        self->frontend->past->list(self->knarr, uri, 1, true, add_remote, &list, &result);
+        self->frontend->past->list(self->knarr, uri, add_remote, &list, &result);
     else
         knarr_list_names(self->knarr, uri, "", 0, add_remote, &list, &result);
     free(uri);

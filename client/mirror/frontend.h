@@ -18,8 +18,9 @@
 struct past_reader {
     enum knarr_outcome (*stat)(struct knarr *, const char *uri, knarr_found *, void *context,
         struct knarr_result *);
-    enum knarr_outcome (*list)(struct knarr *, const char *uri, uint64_t depth, bool hidden,
-        knarr_found *, void *context, struct knarr_result *);
+    /* Lists one level, with the hidden entries. */
+    enum knarr_outcome (*list)(struct knarr *, const char *uri, knarr_found *, void *context,
+        struct knarr_result *);
     enum knarr_outcome (*get)(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
         bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
         const struct knarr_read_options *, struct knarr_result *);

@@ -39,9 +39,11 @@ struct known_directory {
     bool is_exposed;
     bool is_at_fault;    /* for that, rather than a directory above it */
     bool is_previewed;   /* a dry run has listed its correction */
+    bool stays_closed;   /* see must_stay_closed() */
     bool has_new_owners; /* from us */
-    uid_t former_owner;
+    uid_t former_owner;  /* these three from before our correction */
     gid_t former_group;
+    mode_t former_mode; /* 0: we have not corrected it */
     char path[];
 };
 
@@ -150,6 +152,85 @@ is_outdated_top(const struct job *self)
     return !*self->local.below && !self->metadata.is_known;
 }
 
+/* Judge the parent as it was before our correction. */
+static bool
+may_others_rename(const struct job *self)
+{
+    const struct known_directory *known =
+        know(&self->restore->folder, path_parent(view_of(self->path)));
+    struct stat parent = { .st_mode = known->former_mode, .st_uid = known->former_owner };
+    const int fd = known->former_mode ? -1 : local_open_parent(self->local);
+
+    if (fd >= 0) {
+        fstat(fd, &parent);
+        close(fd);
+    }
+    return parent.st_mode == 0 ||
+        (parent.st_uid != 0 && parent.st_uid != self->existing.found.st_uid) ||
+        (parent.st_mode & (S_IWGRP | S_IWOTH) && !(parent.st_mode & S_ISVTX));
+}
+
+static bool
+is_new_entry(const struct job *directory, const char *name)
+{
+    char *path = memory_print("%s/%s", directory->path, name);
+    struct stored_entry stored;
+    bool has_existed;
+
+    stored_entry_find(&stored, directory->restore, directory->task->rollback.reader, path);
+    has_existed = stored.earlier ||
+        (stored.entry && rollback_is_answer(&directory->restore->rollback, stored.entry, NULL));
+    free(stored.earlier);
+    free(path);
+    return !has_existed && !view_begins(view_of(name), INTERNAL_PREFIX);
+}
+
+static bool
+has_new_entry(const struct job *self)
+{
+    const int fd = nofollow_open(self->local.top_fd, self->local.below, O_PATH | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? local_open_listing(fd) : NULL;
+    struct stat found;
+    bool has_one =
+        !stream || fstat(fd, &found) != 0 || !local_is_same(&found, &self->existing.found);
+
+    for (const char *name; !has_one && (name = local_next_name(stream));)
+        has_one = is_new_entry(self, name);
+    if (stream)
+        closedir(stream);
+    if (fd >= 0)
+        close(fd);
+    return has_one;
+}
+
+/*
+ * Return true if this private directory may be another one than at the time:
+ *
+ *     1. Eve and Bob each have a directory in a shared one. His is closed, and the files in it are not.
+ *     2. She renames his to the name of hers.
+ *     3. Root undoes some other mistake, and makes her its owner. Bob's files are new there, and stay.
+ */
+static bool
+may_be_swapped(const struct job *self)
+{
+    if (geteuid() != 0 || options.yes || !*self->local.below ||
+        self->existing.found.st_mode & S_IXOTH || !job_would_widen(self))
+        return false;
+    job_is_exposed(self, -1); /* which corrects the parent first */
+    return !job_shares_wrong_owners(self) && may_others_rename(self) && has_new_entry(self);
+}
+
+static bool
+must_stay_closed(const struct job *self, struct known_directory *known)
+{
+    const bool is_doubted = job_lacks_mode(self) ? job_would_widen(self) : may_be_swapped(self);
+
+    if (is_doubted && !known->stays_closed)
+        job_leave_closed(self);
+    known->stays_closed |= is_doubted;
+    return known->stays_closed;
+}
+
 /* False: it still lacks its metadata, although the disk could have that. */
 static bool
 correct(struct job *self)
@@ -160,18 +241,21 @@ correct(struct job *self)
 
     if (known->is_previewed)
         return true;
+    if (must_stay_closed(self, known))
+        return false;
     known->is_previewed = self->restore->rollback.is_dry;
     update = job_update_metadata(self);
-    if (update == UPDATE_DONE && !self->restore->rollback.is_dry)
+    if (update != UPDATE_DONE)
+        return update != UPDATE_FAILED;
+    if (!self->restore->rollback.is_dry)
         finish_later(self, 0);
-    if (update == UPDATE_DONE && self->metadata.is_known &&
+    known->has_new_owners = self->metadata.is_known &&
         (before.st_uid != self->metadata.owners[PRINCIPAL_USER].id ||
-            before.st_gid != self->metadata.owners[PRINCIPAL_GROUP].id)) {
-        known->has_new_owners = true;
-        known->former_owner = before.st_uid;
-        known->former_group = before.st_gid;
-    }
-    return update != UPDATE_FAILED;
+            before.st_gid != self->metadata.owners[PRINCIPAL_GROUP].id);
+    known->former_owner = before.st_uid;
+    known->former_group = before.st_gid;
+    known->former_mode = before.st_mode;
+    return true;
 }
 
 bool
@@ -437,6 +521,8 @@ job_restore_directory(struct job *self)
     int error;
 
     self->restore->directories += is_named;
+    if (job_lacks_mode(self) && (may_overwrite || !self->is_occupied))
+        restore_report_doubt(self->restore, self->earlier, true);
     if (self->is_occupied && S_ISDIR(self->existing.found.st_mode)) {
         if (!is_named || is_outdated_top(self))
             return;

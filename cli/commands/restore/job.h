@@ -99,5 +99,9 @@ bool job_is_less_private(const struct job *);
 bool job_would_widen(const struct job *);
 /* Note that a grown file keeps other metadata than it had. */
 void job_leave_metadata(const struct job *);
+/* Return true if we must not open this directory, because we lack its version of that time. */
+bool job_lacks_mode(const struct job *);
+/* Note why a directory stays closed. */
+void job_leave_closed(const struct job *);
 
 #endif

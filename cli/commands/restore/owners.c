@@ -215,14 +215,31 @@ close_to_others(struct metadata *metadata)
     acl_fini(&metadata->access);
 }
 
+bool
+job_lacks_mode(const struct job *self)
+{
+    return self->earlier && earlier_lacks_mode(self->earlier) && !options.yes;
+}
+
+void
+job_leave_closed(const struct job *self)
+{
+    struct restore_owners *owners = &self->restore->folder.owners;
+
+    add_case(self, job_lacks_mode(self) ? &owners->without_mode : &owners->maybe_swapped);
+}
+
 void
 job_prepare_metadata(struct job *self, int directory)
 {
     const bool is_exposed = job_is_exposed(self, directory);
+    const bool is_doubted = job_lacks_mode(self) && self->metadata.mode & (S_IRWXG | S_IRWXO);
 
     if (!self->metadata.is_known)
         guess_metadata(self, directory);
-    if (is_exposed)
+    if (is_doubted)
+        job_leave_closed(self);
+    if (is_exposed || is_doubted)
         close_to_others(&self->metadata);
 }
 
@@ -450,7 +467,7 @@ name_cases(struct cases *cases, const char *text)
 
 /* The watcher copies what we have written, so only a time from before that still has the right owners. */
 static void
-advise_completion(const struct restore *self)
+advise_completion(const struct restore *self, bool needs_yes)
 {
     const struct rollback *rollback = &self->rollback;
     char time[MOMENT_BYTES], *arguments;
@@ -460,8 +477,8 @@ advise_completion(const struct restore *self)
     if (self->folder.owners.shortfalls & SHORTFALL_NEEDS_ROOT)
         remedy_reader.rights = RIGHTS_NONE;
     call_failed("the restore is not complete. To set the earlier owners and modes: " CMD
-                "knarr restore %s" CMD_END,
-        arguments);
+                "knarr restore %s%s" CMD_END,
+        arguments, needs_yes ? " --yes" : "");
     free(arguments);
 }
 
@@ -469,7 +486,9 @@ bool
 restore_report_owners(struct restore *self)
 {
     struct restore_owners *owners = &self->folder.owners;
-    const bool is_incomplete = restore_name_exposed(self) || owners->left_to_root.count > 0;
+    const bool needs_yes = owners->without_mode.count + owners->maybe_swapped.count > 0;
+    const bool is_incomplete =
+        restore_name_exposed(self) || needs_yes || owners->left_to_root.count > 0;
     char number[TEXT_FIELD_BYTES];
 
     name_cases(&owners->given_to_top,
@@ -483,6 +502,12 @@ restore_report_owners(struct restore *self)
     name_cases(&owners->grown,
         "the file has grown, so it keeps its present owner and mode. To get the earlier file with "
         "those of that time, name the file itself");
+    name_cases(&owners->without_mode,
+        "the backups have only an older mode of this directory, so it was not opened to anybody. "
+        "Go on only if that mode is harmless");
+    name_cases(&owners->maybe_swapped,
+        "this directory is private and has new entries, so it was not opened to anybody. Go on "
+        "only if nobody has put another user's directory in its place");
     name_cases(&owners->left_to_root,
         "only root can set the earlier owner, group or mode, so somebody has lost access");
     if (owners->shortfalls & SHORTFALL_DISK)
@@ -496,6 +521,6 @@ restore_report_owners(struct restore *self)
             text_count(owners->differing, number), owners->differing == 1 ? "y" : "ies",
             owners->differing == 1 ? "it" : "them");
     if (is_incomplete)
-        advise_completion(self);
+        advise_completion(self, needs_yes);
     return !is_incomplete;
 }

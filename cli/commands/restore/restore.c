@@ -705,7 +705,9 @@ const struct poptOption restore_options[] = {
         NULL },
     { "dry-run", 'n', POPT_ARG_NONE, &is_dry, 0, "list the files, and change nothing", NULL },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
-        "set the stored numbers of users and groups, even if they have other names here", NULL },
+        "set the stored owners and modes, even if a number has another name here, or a directory "
+        "is in doubt",
+        NULL },
     INCLUDE_OPTIONS(json_option),
     POPT_TABLEEND,
 };

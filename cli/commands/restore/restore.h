@@ -26,8 +26,8 @@
  */
 
 #include "base/names/moment.h"
-#include "cli/commands/restore/text_set.h"
 #include "cli/line/call.h"
+#include "cli/line/text_set.h"
 #include "cli/output/json.h"
 #include "cli/output/progress.h"
 #include "client/backups/rollback.h"
@@ -48,6 +48,7 @@ struct restore_owners {
     unsigned shortfalls; /* enum metadata_shortfall */
     uint64_t differing;  /* entries whose metadata --overwrite would set back */
     struct cases given_to_top, narrowed, incomplete, grown, left_to_root;
+    struct cases without_mode, maybe_swapped; /* directories that only --yes opens */
 };
 
 /* The watched folder in which the named path lies. */

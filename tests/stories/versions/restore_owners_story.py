@@ -1,6 +1,7 @@
 """A restore into a watched folder brings back owners, ACLs and attributes, and gives nobody access that she lacked."""
 
 import datetime
+import glob
 import json
 import os
 import re
@@ -10,11 +11,11 @@ import subprocess
 
 import pytest
 
-from support import content_of, has, metadata, needs_private_mounts, needs_root, same
+from support import content_of, has, metadata, needs_private_mounts, needs_root, same, until
 from support.folders import keeping, remove, stopped, watching
 from support.owners import DEFAULT, all_metadata, can, give, metadata_of, on_machine, set_acl
 from support.trees import make, serve
-from support.versions import moment
+from support.versions import moment, now
 
 ANN, BOB, EVE, NOBODY = 5000, 5001, 5002, 65534
 ONLY_BOB = "u::rw-,u:%d:rw-,g::---,m::rw-,o::---" % BOB
@@ -141,6 +142,53 @@ def test_an_undo_hands_over_no_file_that_only_begins_like_the_earlier_one(site):
     os.link(site.path("outside/roots"), source(site, "linked"))
     has(restore(site, *words), "keeps its present owner")
     same([os.stat(path).st_uid for path in (source(site, "eves"), source(site, "linked"), site.path("outside/roots"))], [BOB, EVE, 0])
+
+
+def test_an_undo_hands_over_no_directory_that_was_put_in_anothers_place(site):
+    needs_root()
+    make(site, {"eves/own": b"own", "bobs/secret": b"secret", "anns/old": b"old"})
+    for name, owner in ("eves", EVE), ("bobs", BOB), ("anns", ANN):
+        give(source(site, name), owner, mode=0o700)
+    os.chmod(source(site), 0o777)
+    watching(site, {})
+    words = [source(site), "--at", moment(site), "--overwrite"]
+    remove(site, "eves")
+    os.rename(source(site, "bobs"), source(site, "eves"))
+    give(source(site, "anns"), BOB)
+    site.in_sync()
+    said = restore(site, *words, code=1)
+    has(said, source(site, "eves") + ": this directory is private and has new entries")
+    same([os.stat(source(site, name)).st_uid for name in ("eves", "bobs", "anns")], [BOB, BOB, ANN])
+    restore(site, *printed_restore(said))
+    same(os.stat(source(site, "eves")).st_uid, EVE)
+
+
+def test_a_directory_whose_version_is_missing_stays_closed(site):
+    def close_both(mode):
+        for name in "diary", "other":
+            os.chmod(source(site, name), mode)
+            until(lambda: "mode      %04o" % mode in site.knarr("stat", source(site, name)), "the primary has the mode")
+
+    watching(site, {"diary/old": b"old", "other/file": b"x"})
+    site.knarr("backup", "pause", "b1")
+    close_both(0o700)
+    at = ["--at", now()]
+    close_both(0o710)
+    site.knarr("backup", "resume", "b1")
+    site.in_sync()
+    for name, got in ("", "all/diary"), ("diary", "one"):
+        said = site.refused("get", "-r", source(site, name), site.path(got.split("/")[0]), *at)
+        same((said.count("diary may have had a version"), metadata_of(site.path(got))[2]), (1, "0o40700"), said)
+    site.run("recover", "--to", site.path("recovered"), *at)
+    same([metadata_of(path)[2] for path in glob.glob(site.path("recovered/**/diary"), recursive=True)], ["0o40700"])
+    restore(site, source(site), *at, "--overwrite", code=1)
+    same(metadata_of(source(site, "diary"))[2], "0o40710")
+    remove(site, "diary")
+    said = restore(site, source(site), *at, code=1)
+    has(said, "diary may have had a version", source(site, "diary") + ": the backups have only an older mode")
+    same((metadata_of(source(site, "diary"))[2], content_of(source(site, "diary/old"))), ("0o40700", b"old"))
+    restore(site, *printed_restore(said))
+    same(metadata_of(source(site, "diary"))[2], "0o40755")
 
 
 def test_a_program_loses_set_user_id_with_its_owner(site):

@@ -1,4 +1,4 @@
-#include "cli/commands/restore/text_set.h"
+#include "cli/line/text_set.h"
 
 #include "base/memory.h"
 

@@ -1,5 +1,5 @@
-#ifndef CLI_COMMANDS_RESTORE_TEXT_SET_H
-#define CLI_COMMANDS_RESTORE_TEXT_SET_H
+#ifndef CLI_LINE_TEXT_SET_H
+#define CLI_LINE_TEXT_SET_H
 
 /* text_set - a set of strings. It is a pointer to its oldest member, and NULL if it is empty. */
 
