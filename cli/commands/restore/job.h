@@ -19,6 +19,8 @@ struct job {
     const struct earlier_entry *earlier; /* that has `wanted`; NULL: the primary has it */
     struct metadata metadata;            /* of `wanted` */
     mode_t doubted_rights; /* if that is unknown: those that an ACL may have withheld */
+    bool has_later_group;  /* a later version tells us the likely group */
+    gid_t later_group;
     struct existing_entry existing;
     bool is_occupied;
     bool is_unvouched; /* see unvouched.c */

@@ -6,7 +6,8 @@
  *
  *     if others may read it    it gets the owners of the entry that it replaces, or of its directory
  *     if not                   it gets those of the top, because anybody may have made that directory
- *     its group bits           may be the mask of an ACL. We narrow them by every ACL that we can find
+ *     its group bits           may be the mask of an ACL. We narrow them by every ACL that we can find,
+ *                              and if anything suggests another group than the one that it gets
  *     a directory for all      may have been sticky, and becomes so
  */
 #include "cli/commands/restore/job.h"
@@ -111,6 +112,8 @@ compare_later_version(void *job, const struct earlier_entry *later)
     self->metadata.is_known =
         later->exists && later->since_ns == self->earlier->since_ns && !later->is_unsure;
     note_acl(self, &found.access);
+    self->has_later_group = later->exists && found.is_known;
+    self->later_group = found.owners[PRINCIPAL_GROUP].id;
     metadata_fini(&found);
     return false;
 }
@@ -185,6 +188,16 @@ add_case(const struct job *self, struct cases *cases)
         cases->example = memory_print("%s", self->local.path);
 }
 
+/* If we give the entry another group than it seems to have had, that gets no more than others. */
+static void
+note_group(struct job *self, gid_t likely)
+{
+    const mode_t mode = self->metadata.mode;
+
+    if (likely != self->metadata.owners[PRINCIPAL_GROUP].id)
+        self->doubted_rights |= mode & S_IRWXG & ~(mode << 3);
+}
+
 static void
 guess_metadata(struct job *self, int directory)
 {
@@ -202,6 +215,10 @@ guess_metadata(struct job *self, int directory)
     }
     self->metadata.owners[PRINCIPAL_USER].id = model.st_uid;
     self->metadata.owners[PRINCIPAL_GROUP].id = model.st_gid;
+    if (self->has_later_group)
+        note_group(self, self->later_group);
+    else if (geteuid() == 0)
+        note_group(self, self->is_occupied ? self->existing.found.st_gid : parent.st_gid);
     if (guess_mode(self, directory, &parent))
         add_case(self, &folder->owners.narrowed);
 }
@@ -495,8 +512,8 @@ restore_report_owners(struct restore *self)
         "no owner is stored for this version, and it is private, so it now belongs to the owner of "
         "the folder. If it is somebody else's, give it back with chown");
     name_cases(&owners->narrowed,
-        "no ACL or sticky bit is stored for this version, but it may have had one, so its mode was "
-        "narrowed");
+        "no group, ACL or sticky bit is stored for this version, and it may have relied on one, so "
+        "its mode was narrowed");
     name_cases(&owners->incomplete,
         "an ACL or an attribute was too large to be stored, and is missing");
     name_cases(&owners->grown,

@@ -233,10 +233,11 @@ def test_versions_without_an_owner_are_guessed_narrowly(site):
     for name in "bob", "drop":
         watcher.make(name)
     watcher.mode("drop", mode=0o777)
-    for name, mode in ("bob/private", 0o600), ("bob/public", 0o644), ("salaries", 0o660), ("lasted", 0o600):
+    for name, mode in ("bob/private", 0o600), ("bob/public", 0o644), ("salaries", 0o660), ("ledger", 0o660), ("lasted", 0o600):
         watcher.write(name, b"x", mode=mode)
     before = moment_without_watcher(site)
     watcher.mode("salaries", "knarr.acl: %s\n" % ONLY_BOB, 0o600)
+    watcher.mode("ledger", "knarr.group: 33\n", 0o660)
     watcher.mode("drop", "knarr.mode: 1777\n", 0o755)
     for name in "bob/private", "bob/public":
         watcher.mode(name, "knarr.owner: %d\n" % BOB, 0o600)
@@ -250,20 +251,21 @@ def test_versions_without_an_owner_are_guessed_narrowly(site):
     said = restore(site, source(site), "--at", before, "--overwrite", "--yes")
     has(said, "now belongs to the owner of the folder", "its mode was narrowed")
     assert "lasted" not in said.split("knarr: ", 1)[1], said
-    same({name: metadata_of(source(site, name))[:3] for name in ("bob/private", "bob/public", "salaries", "drop", "lasted")},
+    same({name: metadata_of(source(site, name))[:3] for name in ("bob/private", "bob/public", "salaries", "ledger", "drop", "lasted")},
          {"bob/private": (0, 7, "0o100600"), "bob/public": (0, 7, "0o100644"), "salaries": (0, 7, "0o100600"),
-          "drop": (0, 7, "0o41777"), "lasted": (0, 7, "0o100600")})
+          "ledger": (0, 7, "0o100600"), "drop": (0, 7, "0o41777"), "lasted": (0, 7, "0o100600")})
 
 
 def test_a_private_file_of_an_unknown_owner_never_goes_to_its_directorys_owner(site):
     watcher = scripted(site)
     watcher.make("bob")
-    watcher.write("bob/private", b"x", mode=0o600)
+    watcher.write("bob/private", b"x", mode=0o640)
     watcher.write("bob/public", b"x")
     os.mkdir(source(site, "bob"))
     give(source(site, "bob"), EVE, mode=0o755)
     has(restore(site, source(site)), source(site, "bob/private") + ": no owner is stored")
     same([os.stat(source(site, "bob", name)).st_uid for name in ("private", "public")], [0, EVE])
+    same(metadata_of(source(site, "bob/private"))[2], "0o100600")
 
 
 # ---- another machine ---------------------------------------------------------------------------
