@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from support import content_of, has, metadata, needs_private_mounts, needs_root, same, until
+from support import AT_WORKERS, content_of, has, metadata, needs_private_mounts, needs_root, same, until
 from support.folders import keeping, remove, stopped, watching
 from support.owners import DEFAULT, all_metadata, can, give, metadata_of, on_machine, set_acl
 from support.trees import make, serve
@@ -179,8 +179,9 @@ def test_a_directory_whose_version_is_missing_stays_closed(site):
     for name, got in ("", "all/diary"), ("diary", "one"):
         said = site.refused("get", "-r", source(site, name), site.path(got.split("/")[0]), *at)
         same((said.count("diary may have had a version"), metadata_of(site.path(got))[2]), (1, "0o40700"), said)
-    site.run("recover", "--to", site.path("recovered"), *at)
-    same([metadata_of(path)[2] for path in glob.glob(site.path("recovered/**/diary"), recursive=True)], ["0o40700"])
+    if not AT_WORKERS:  # which serves only the running server
+        site.run("recover", "--to", site.path("recovered"), *at)
+        same([metadata_of(path)[2] for path in glob.glob(site.path("recovered/**/diary"), recursive=True)], ["0o40700"])
     restore(site, source(site), *at, "--overwrite", code=1)
     same(metadata_of(source(site, "diary"))[2], "0o40710")
     remove(site, "diary")
