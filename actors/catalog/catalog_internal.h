@@ -34,7 +34,11 @@ enum { FLAG_APPEND = 1, FLAG_PLACEHOLDER = 2 };
 #define SHOWN                                                                             \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
     "attributes, " PLACEHOLDER_BIT
-#define BRIEF "SELECT path, position, seq, kind, size, mtime_ns, " PLACEHOLDER_BIT " FROM file"
+/* The index of the positions has all of this but the bit, which only a large file can have. */
+#define BRIEF                                                                       \
+    "SELECT path, position, seq, kind, size, mtime_ns, CASE WHEN size > 65536 THEN" \
+    " (SELECT " PLACEHOLDER_BIT " FROM file whole WHERE whole.path = file.path) END FROM file"
+static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
 #define MOVED_PATH "CAST(?5 || substr(file.path, ?6) AS BLOB)"
