@@ -222,6 +222,7 @@ static const struct handler handlers[] = {
     { LIMIT, on_set_limit },
     { FOLDERS, on_folders_request },
     { FOLDER_REPORT, on_folder_report },
+    { ASK_PLACEHOLDER, on_ask_placeholder },
     { SNAPSHOT_REPORT, on_snapshot_report },
     { LIST_CATALOG, on_list_rows },
     { FINDINGS, on_list_findings },

@@ -260,12 +260,17 @@ verify_before_append(struct request *r)
     return r->locked.old.mtime_ns / 1000000000 <= r->router->args->run && verify_promoted_first(r);
 }
 
-/* Return true if the stage was meant to repeat the recorded content, and has another one. */
+/* Return true if the write was meant to repeat the recorded content, and has another one. */
 static bool
 fails_to_repeat(const struct request *r)
 {
-    return r->change.repeats && r->upload.is_staged &&
-        memcmp(r->commit.hash, r->step.file.recorded.hash, sizeof r->commit.hash) != 0;
+    uint8_t small[CONTENT_HASH_BYTES];
+
+    if (!r->change.repeats)
+        return false;
+    content_hash_of(body_view(&r->body), small);
+    return memcmp(r->upload.is_staged ? r->commit.hash : small, r->step.file.recorded.hash,
+               sizeof small) != 0;
 }
 
 static void

@@ -341,6 +341,7 @@ router_woken(void *arg)
         self->check_ms = clock_ms() + CHECK_MS;
     }
     answers_woken(self);
+    serving_woken(self);
     named_reads_expire(self);
 }
 
@@ -397,6 +398,7 @@ static const struct handler handlers[] = {
     { PRUNE_VERSIONS, on_prune_versions },
     { LIMIT, on_limit },
     { FOLDERS, on_folders },
+    { ASK_PLACEHOLDER, on_placeholder_question },
     { SERVE, on_serve },
     { READ_FOLDER, on_read_folder },
     { FOLDER_REPORT, on_watcher_report },

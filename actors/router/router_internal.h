@@ -139,8 +139,10 @@ void answers_drop(struct router *, struct session *);
 void answers_woken(struct router *);
 
 /* serving.c */
+void on_placeholder_question(void *, struct envelope *);
 void on_serve(void *, struct envelope *);
 void on_read_folder(void *, struct envelope *);
+void serving_woken(struct router *);
 void serving_end(struct router *, struct session *);
 
 /* leaving.c */

@@ -19,6 +19,8 @@
 
 #include <utlist.h>
 
+enum { STALL_MS = 2000, REVIEW_MS = 250 };
+
 struct question {
     struct question *prev, *next;
     struct message_fetch fetch;
@@ -96,12 +98,15 @@ find_watcher(struct router *self, const char *path)
         if (prospect.idle)
             break;
         prospect.is_connected = true;
-        prospect.is_working |= clock_ms() - session->serving.asked_ms < FOLDER_FETCH_MS;
+        prospect.is_working |= clock_ms() - session->serving.asked_ms < STALL_MS;
     }
     return prospect;
 }
 
-/* Once all connections hang, we fail at once, so that the backups' jobs are free for other paths. */
+/*
+ * A question waits only while the watcher makes progress. Each one occupies a job of its backup, so a
+ * hanging folder would soon have them all. Test: a_stopped_watcher_delays_no_other_path.
+ */
 void
 on_read_folder(void *arg, struct envelope *envelope)
 {
@@ -119,6 +124,7 @@ on_read_folder(void *arg, struct envelope *envelope)
         ask(prospect.idle, question);
     } else if (prospect.is_working) {
         DL_APPEND(self->questions, question);
+        host_wake_at(self->host, clock_ms() + REVIEW_MS);
     } else {
         fail(self, m->ticket,
             prospect.is_connected ? "the folder does not answer" : "its watcher is not running");
@@ -126,29 +132,45 @@ on_read_folder(void *arg, struct envelope *envelope)
     }
 }
 
-static void
-drop_question(struct router *self, struct question *question)
+static bool
+may_wait(const struct router *self, const struct question *question)
 {
-    DL_DELETE(self->questions, question);
-    free(question);
+    const uint64_t now_ms = clock_ms();
+    const struct session *session = self->serving;
+
+    while (session &&
+        !(serves(session, question->path) && now_ms - session->serving.asked_ms < STALL_MS))
+        session = session->serving.next;
+    return session && now_ms - question->asked_ms < FOLDER_FETCH_MS;
 }
 
-/* The reader has given up on a question that has waited too long. */
-static struct question *
-take_question(struct router *self, const struct session *session)
+void
+serving_woken(struct router *self)
 {
     struct question *question, *next;
 
     DL_FOREACH_SAFE(self->questions, question, next)
     {
-        if (clock_ms() - question->asked_ms >= FOLDER_FETCH_MS) {
-            drop_question(self, question);
-        } else if (serves(session, question->path)) {
-            DL_DELETE(self->questions, question);
-            return question;
-        }
+        if (may_wait(self, question))
+            continue;
+        fail(self, question->fetch.ticket, "the folder does not answer");
+        DL_DELETE(self->questions, question);
+        free(question);
     }
-    return NULL;
+    if (self->questions)
+        host_wake_at(self->host, clock_ms() + REVIEW_MS);
+}
+
+static struct question *
+take_question(struct router *self, const struct session *session)
+{
+    struct question *question = self->questions;
+
+    while (question && !serves(session, question->path))
+        question = question->next;
+    if (question)
+        DL_DELETE(self->questions, question);
+    return question;
 }
 
 /* False: the request is refused and answered. */
@@ -198,18 +220,26 @@ on_serve(void *arg, struct envelope *envelope)
 void
 serving_end(struct router *self, struct session *session)
 {
-    struct request *waiting = waiting_request(session);
-
     if (!session->serving.top)
         return;
-    if (waiting)
-        request_free(waiting);
+    while (waiting_request(session))
+        request_free(waiting_request(session));
     if (session->serving.ticket != 0)
         fail(self, session->serving.ticket, "its watcher has stopped");
     DL_DELETE2(self->serving, session, serving.prev, serving.next);
     free(session->serving.top);
-    while (!self->serving && self->questions) {
-        fail(self, self->questions->fetch.ticket, "its watcher has stopped");
-        drop_question(self, self->questions);
-    }
+    serving_woken(self);
+}
+
+void
+on_placeholder_question(void *arg, struct envelope *envelope)
+{
+    const struct message_ask_placeholder *m = &envelope_message(envelope)->ask_placeholder;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r && request_paths(r, m->uri, view_of("")))
+        send_journal(r->router,
+            &(struct message){ .tag = ASK_PLACEHOLDER,
+                .ask_placeholder = { r->number, view_of(r->path) } },
+            NULL);
 }

@@ -34,9 +34,9 @@ has_many_causes(enum health_code code)
 {
     return code == HEALTH_NO_ANSWER || code == HEALTH_START_REFUSED || code == HEALTH_NO_LEADER ||
         code == HEALTH_BACKUP_DOWN || code == HEALTH_COPIES_FAILING ||
-        code == HEALTH_FOLDER_UNREADABLE || code == HEALTH_API_DOWN ||
-        code == HEALTH_PRIMARY_FULL || code == HEALTH_PRIMARY_UNWRITABLE ||
-        code == HEALTH_UPLOADS_UNFINISHED;
+        code == HEALTH_FOLDER_UNREADABLE || code == HEALTH_FOLDER_FILE_ALTERED ||
+        code == HEALTH_API_DOWN || code == HEALTH_PRIMARY_FULL ||
+        code == HEALTH_PRIMARY_UNWRITABLE || code == HEALTH_UPLOADS_UNFINISHED;
 }
 
 /* Advice at the end of the text knows the cause better than the table does, so it is the remedy. */
@@ -675,6 +675,11 @@ assess_watcher(const struct folder_facts *folder, size_t index, struct health *h
     else if (*folder->trouble)
         add_for_folder(health, folder, folder->code, remedy_for_trouble(folder), "%s%s%s", absence,
             separator, folder->trouble);
+    if (folder->busy_path)
+        add_for_folder(health, folder, HEALTH_FOLDER_FILE_BUSY, NULL,
+            "'%.400s' changes faster than a backup can read it, and the primary has no space for "
+            "a copy",
+            folder->busy_path);
     if (names)
         add_for_folder(health, folder, HEALTH_FOLDER_LEFT_OUT, left_out_remedy(folder, index),
             "network mounts and snapshots are left out: %s", names);

@@ -104,6 +104,7 @@ struct folder_facts {
     const char *left_out_in;   /* the first of them, below the folder, a line each */
     uint64_t incomplete;       /* entries whose rows lack an ACL or an extended attribute */
     const char *incomplete_path; /* one of them, below the folder */
+    const char *busy_path;       /* a backup cannot read it before it changes again; or NULL */
     uint64_t lost;            /* files that were removed or overwritten in one large loss; or 0 */
     const char *lost_in;      /* their directories, as part of a sentence */
     uint64_t before_loss_ns;  /* the time to restore, in order to undo that loss */

@@ -387,7 +387,8 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     enum copy_action action = overwrite_for_copy(facts);
     const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
         (action == COPY_REPLACE_IF_DIFFERENT || (action == COPY_REPLACE && self->is_protected));
-    const bool is_equal = may_be_equal && is_same_content(self, item, there);
+    const bool is_known = self->known_stamp != 0 && item->stamp == self->known_stamp;
+    const bool is_equal = may_be_equal && (is_known || is_same_content(self, item, there));
 
     if (self->ignores_existing && there && !item->is_directory) {
         item->is_new = false;
@@ -400,6 +401,7 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
     item->is_blocked = action == COPY_BLOCKED;
     item->has_other_time = !facts.has_same_time;
     item->is_new &= !there;
+    item->is_placeholder = there && there->is_placeholder;
     item->has_grown = there && !item->is_blocked && !there->is_link && there->size < item->size;
     if (!self->is_upload)
         item->has_other_mode = action == COPY_KEEP && !item->is_link && item->mode != there->mode;
@@ -575,7 +577,7 @@ reset(struct copy_plan *self)
 {
     items_fini(&self->items);
     self->items = (struct copy_items){ NULL, 0, 0 };
-    self->bytes_missing = 0;
+    self->bytes_missing = self->altered_stamp = 0;
     self->has_failed = false;
 }
 
@@ -656,7 +658,8 @@ copy_ignores(struct copy_plan *self, const struct copy_item *item)
 bool
 copy_is_served(const struct copy_plan *self, const struct copy_item *item)
 {
-    return self->serves && item->size > PLACEHOLDER_ABOVE_BYTES;
+    return self->serves && !item->is_directory && item->size > PLACEHOLDER_ABOVE_BYTES &&
+        !(self->is_busy && item->size <= self->free_bytes);
 }
 
 uint64_t
@@ -676,10 +679,13 @@ copy_space_for(const struct copy_plan *self, const struct copy_item *item)
     return item->size - MIN(item->size, holes);
 }
 
+/* A placeholder takes no more than the file that it replaces, so a full primary can give up its copy. */
 static bool
 reserve_space(struct copy_plan *self, const struct copy_item *item)
 {
-    const uint64_t size = item->needs_copy && !item->is_directory ? copy_space_for(self, item) : 0;
+    const bool takes_space =
+        item->needs_copy && !item->is_directory && !(item->terms.is_served && !item->is_new);
+    const uint64_t size = takes_space ? copy_space_for(self, item) : 0;
 
     if (size > self->free_bytes) {
         copy_fail(self,
@@ -699,8 +705,10 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     item->is_new = true;
     compare(self, item, !self->is_absent && copy_stat_row(self, &there) ? &there : NULL);
     copy_item_fini(&there);
-    item->needs_copy |= self->is_missing && !item->is_directory;
-    item->has_grown &= !self->is_missing && !copy_is_served(self, item) && !there.is_placeholder;
+    item->terms = (struct put_terms){ .is_served = copy_is_served(self, item),
+        .repeats = self->resends && !item->needs_copy && item->stamp == self->known_stamp };
+    item->needs_copy |= self->resends && !item->is_directory;
+    item->has_grown &= !self->resends && !item->terms.is_served && !item->is_placeholder;
     if (item->is_blocked || (item->destroys && self->is_protected) || self->has_failed ||
         !reserve_space(self, item)) {
         copy_item_fini(item);
@@ -728,10 +736,12 @@ list_difference(struct copy_plan *self, struct copy_item *item, const struct cop
     item->is_new = true;
     if (!is_unwanted)
         compare(self, item, there);
+    item->needs_copy |= copy_was_altered(self, item);
     if (there && (is_unwanted || (there->is_directory && item->is_blocked && !item->is_failed)))
         differs(context, there, true);
     else if (!is_unwanted &&
-        (item->is_directory || item->needs_copy || item->has_other_mode || item->has_omissions))
+        (item->is_directory || item->needs_copy || item->has_other_mode || item->has_omissions ||
+            item->is_placeholder != copy_is_served(self, item)))
         differs(context, item, false);
 }
 

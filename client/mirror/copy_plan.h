@@ -20,6 +20,7 @@
 #include "client/mirror/metadata/access.h"
 #include "client/mirror/metadata/metadata.h"
 #include "client/mirror/own_secrets.h"
+#include "client/put.h"
 
 #include <stdatomic.h>
 
@@ -36,10 +37,11 @@ struct copy_item {
         uint32_t mode, owner, group;
     } local;                     /* as in struct stat */
     struct stored_access access; /* in a download */
+    struct put_terms terms;      /* of a watcher's upload */
     bool is_directory;
     bool is_link;        /* symbolic; counts as a file */
     bool replaces_link;  /* the target has a link */
-    bool is_placeholder; /* of a file on the server, as in ENTRY */
+    bool is_placeholder; /* the server's file is one; also set in a local item that is compared */
     bool is_special;     /* a device, a pipe or a socket */
     bool is_secret;      /* a local entry that no upload may send */
     bool needs_copy;     /* create the directory, or copy the file */
@@ -84,17 +86,20 @@ struct copy_plan {
     uint64_t skipped; /* entries that cannot be copied, such as pipes */
     uint64_t copied;  /* files, by tree_copy.h */
     bool has_failed;
-    bool keeps_errors;     /* for a watcher: the frontend hears of no error */
-    struct report error;   /* the newest one, if `keeps_errors` */
-    bool reads_no_files;   /* a file that the cache lacks is not read, and counts as different */
-    bool is_protected;     /* for a watcher: skip a copy that would destroy other content */
-    bool is_missing;       /* for a watcher: the server has lost the content, so send it all */
-    bool is_absent;        /* for a watcher: it knows that the server lacks the path */
-    bool ignores_existing; /* a file is copied only if the target lacks its name */
-    uint64_t free_bytes;   /* for a watcher: the server takes no more content than this */
-    bool keeps_holes;      /* for a watcher: holes take no space on the primary */
-    bool
-        serves; /* for a watcher: it serves its large files, so the primary needs only placeholders */
+    bool keeps_errors;   /* for a watcher: the frontend hears of no error */
+    struct report error; /* the newest one, if `keeps_errors` */
+    bool reads_no_files; /* a file that the cache lacks is not read, and counts as different */
+    bool is_protected;   /* for a watcher: skip a copy that would destroy other content */
+    bool resends;        /* for a watcher: send all of a file, even if the server has its hash */
+    uint64_t
+        known_stamp; /* for a watcher: a file with this stamp has had the server's hash; or 0 */
+    uint64_t altered_stamp; /* of a file that has failed because it no longer has that hash; or 0 */
+    bool is_absent;         /* for a watcher: it knows that the server lacks the path */
+    bool ignores_existing;  /* a file is copied only if the target lacks its name */
+    uint64_t free_bytes;    /* for a watcher: the server takes no more content than this */
+    bool keeps_holes;       /* for a watcher: holes take no space on the primary */
+    bool serves;            /* for a watcher: the primary needs only placeholders of large files */
+    bool is_busy;           /* for a watcher: but of this file a real copy, if that fits */
     struct usual_owners usual; /* for a watcher: if they are known, we send metadata lines */
     bool is_aborted;           /* the server is gone, or a top cannot be used */
     /* A watcher's unsent removals and moves, which a question about their paths waits for; or NULL. */
@@ -121,6 +126,9 @@ void copy_item_fini(struct copy_item *);                       /* frees these tw
 bool copy_ignores(struct copy_plan *, const struct copy_item *);
 /* Return true if the primary may keep only a placeholder of a local file. */
 bool copy_is_served(const struct copy_plan *, const struct copy_item *);
+/* Fail a file that has other bytes under the same stamp. The hash cache remembers that. */
+void copy_fail_as_altered(struct copy_plan *, const struct copy_item *);
+bool copy_was_altered(struct copy_plan *, const struct copy_item *); /* before this comparison */
 /* Return the bytes that the copy of a local file takes on the primary. */
 uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
 /*
@@ -130,7 +138,8 @@ uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
 void copy_plan_item(struct copy_plan *, struct copy_item *);
 /*
  * List a directory on both sides without reading any file. The callback gets all subdirectories,
- * and the entries that need a full comparison or have omissions. With `is_extra`, the item is on the server and does
+ * and the entries that need a full comparison or have omissions. It also gets the files for which
+ * `is_placeholder` and copy_is_served() differ. With `is_extra`, the item is on the server and does
  * not belong there, because it is gone locally or is excluded.
  */
 typedef void copy_differs(void *context, const struct copy_item *, bool is_extra);

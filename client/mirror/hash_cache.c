@@ -157,6 +157,19 @@ hash_cache_has(struct hash_cache *self, uint64_t stamp, const char *hash)
 }
 
 bool
+hash_cache_knows(struct hash_cache *self, uint64_t stamp, const char *hash)
+{
+    const uint64_t entry = entry_of(stamp, hash);
+
+    if (hash_cache_has(self, stamp, hash))
+        return true;
+    for (size_t at = 0; at < self->present.length; at += sizeof entry)
+        if (memcmp(self->present.at + at, &entry, sizeof entry) == 0)
+            return true;
+    return false;
+}
+
+bool
 hash_cache_check(struct hash_cache *self, struct tree_file file, uint64_t stamp, uint64_t size,
     const char *hash)
 {

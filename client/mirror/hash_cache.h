@@ -36,6 +36,8 @@ void hash_cache_fini(struct hash_cache *);
 /* Add or find an entry.  Hashes are in hexadecimal.  The stamp 0 and the hash "" get no entry. */
 void hash_cache_add(struct hash_cache *, uint64_t stamp, const char *hash);
 bool hash_cache_has(struct hash_cache *, uint64_t stamp, const char *hash);
+/* Like hash_cache_has(), but also search the entries of this run, which is slow. */
+bool hash_cache_knows(struct hash_cache *, uint64_t stamp, const char *hash);
 /* Return true if the local file has the hash.  Read the file if the cache has no entry. */
 bool hash_cache_check(struct hash_cache *, struct tree_file, uint64_t stamp, uint64_t size,
     const char *hash);

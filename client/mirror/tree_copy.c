@@ -108,9 +108,26 @@ take_upload(struct upload *upload, void *take_context, struct batch_answer *answ
     return true;
 }
 
-static void
-end_put(struct tree_copy *self, const char *uri, uint64_t stamp, struct knarr_result *result)
+/* Return true if the server has refused a repetition, although the file still has its stamp. */
+static bool
+is_altered(struct tree_copy *self, const struct copy_item *item, const struct knarr_result *result)
 {
+    struct copy_item now = { .path = item->path };
+
+    return item->terms.repeats && result->outcome == KNARR_REFUSED &&
+        strcmp(result->cause, "conflict") == 0 && copy_stat_local(self->plan, &now) &&
+        now.stamp == item->stamp;
+}
+
+static void
+end_put(struct tree_copy *self, const struct copy_item *item, const char *uri, uint64_t stamp,
+    struct knarr_result *result)
+{
+    if (is_altered(self, item, result)) {
+        copy_fail_as_altered(self->plan, item);
+        knarr_result_clear(result);
+        return;
+    }
     hash_cache_add(&self->plan->hashes, stamp, result->hash);
     self->plan->frontend->on_receipt(self->plan->frontend->context, uri, result);
     count_file(self, copy_check_result(self->plan, result));
@@ -128,7 +145,7 @@ put_link_alone(struct tree_copy *self, struct copy_item *item, const char *path,
         local_refuse(&result, path, "read", errno);
     else
         knarr_write(self->plan->knarr, uri, target, (size_t) length, &write_options, &result);
-    end_put(self, uri, 0, &result);
+    end_put(self, item, uri, 0, &result);
 }
 
 static void
@@ -150,11 +167,11 @@ put_alone(struct tree_copy *self, struct copy_item *item, const char *path, cons
     copy_prepare_file(self->plan, item, &source, &write_options);
     source.frontend = self->plan->frontend;
     source.is_cancelled = self->plan->is_cancelled;
-    source.terms.is_served = copy_is_served(self->plan, item);
+    source.terms = item->terms;
     (item->has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri,
         &write_options, &result);
     source_close(&source);
-    end_put(self, uri, source.stamp, &result);
+    end_put(self, item, uri, source.stamp, &result);
 }
 
 static void
@@ -169,7 +186,7 @@ on_written(void *context, struct batch_answer *answer)
     if (*upload.hash ? result->seq > 0 && strcmp(result->hash, upload.hash) == 0
                      : !may_pass(result)) {
         frontend_count(upload.copy->plan->frontend, 0, upload.item->size);
-        end_put(upload.copy, answer->uri, upload.item->stamp, result);
+        end_put(upload.copy, upload.item, answer->uri, upload.item->stamp, result);
         return;
     }
     knarr_result_clear(result);
@@ -197,6 +214,7 @@ add_file(struct tree_copy *self, struct copy_item *item, const char *path, const
         !source_open_in_tree(&source, copy_tree_file(self->plan, path)))
         return false;
     source.frontend = self->plan->frontend;
+    item->terms.repeats &= item->stamp == source.stamp;
     item->stamp = source.stamp;
     copy_prepare_file(self->plan, item, &source, &write_options);
     appends =
@@ -212,7 +230,8 @@ add_file(struct tree_copy *self, struct copy_item *item, const char *path, const
     request = write_message(0, uri, length, &write_options);
     request.write.handover = hints.handover;
     request.write.holes = hints.holes;
-    request.write.is_served = copy_is_served(self->plan, item);
+    request.write.is_served = item->terms.is_served;
+    request.write.repeats = item->terms.repeats;
     body_wrap(&body, bytes, length);
     add_change(upload, &request, &body, on_written);
     return true;

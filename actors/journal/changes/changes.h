@@ -49,6 +49,7 @@ void changes_flush_for_rename(struct journal *); /* after group_commit() */
 void on_stage(void *, struct envelope *);
 void on_stage_data(void *, struct envelope *);
 void on_unstage(void *, struct envelope *);
+void on_ask_placeholder(void *, struct envelope *);
 void stagings_take_result(struct journal *, unsigned backup, const struct message_result *);
 uint64_t stagings_work(struct journal *); /* returns the next due time */
 void stagings_cancel(struct journal *);   /* before the primary closes */

@@ -28,6 +28,7 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "transport/folder.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -408,34 +409,23 @@ write_stage(struct staging *self, struct report *report)
 
 /* ---- a placeholder -------------------------------------------------------------------------- */
 
-/* Return true if the primary has a real copy of this version, and no durable backup has one. */
-static bool
-has_only_copy(const struct staging *self, uint64_t backups)
+/*
+ * Decide whether a placeholder is enough for a version of a file. RETRY: the primary has a real copy
+ * of this very version, and no durable backup has one yet.
+ */
+static enum outcome
+allow_placeholder(struct journal *journal, const char *path, uint64_t size, uint64_t mtime_ns)
 {
+    const struct conf *conf = journal->conf;
     struct catalog_row row;
 
-    if (!catalog_row_get(self->journal->catalog, self->owner, &row) || row.is_placeholder ||
-        row.size != self->asked.whole || row.mtime_ns != self->asked.mtime_ns)
-        return false;
-    for (unsigned b = 0; b < self->journal->backup_count; b++)
-        if ((backups >> b & 1) && !feed_lacks(self->journal, b, &row))
-            return false;
-    return true;
-}
-
-static bool
-gets_placeholder(const struct staging *self)
-{
-    const struct conf *conf = self->journal->conf;
-    const uint64_t size = self->asked.whole;
-    uint64_t backups;
-
-    if (!self->asked.is_served || size <= PLACEHOLDER_ABOVE_BYTES ||
-        !conf_takes_placeholders(conf, conf_folder_of(conf, self->owner)) ||
-        rules_redirect_targets(conf, self->owner, size) != 0)
-        return false;
-    backups = rules_backups(conf, self->owner, size);
-    return backups != 0 && !has_only_copy(self, backups);
+    if (!conf_takes_placeholders(conf, conf_folder_of(conf, path)) ||
+        !rules_allow_placeholder(conf, path, size))
+        return REFUSED;
+    if (!catalog_row_get(journal->catalog, path, &row) || row.is_placeholder || row.size != size ||
+        row.mtime_ns != mtime_ns)
+        return DONE;
+    return feed_holders(journal, &row) != 0 ? DONE : RETRY;
 }
 
 static enum outcome
@@ -456,13 +446,17 @@ write_placeholder(struct staging *self, struct report *report)
     return blocking_change(self->place, &change, "", report);
 }
 
-/* The watcher has counted on a placeholder, so only we can keep the reserve. */
+/* The watcher has counted on a placeholder, so only we can keep its reserve. */
 static enum outcome
 write_served(struct staging *self, struct report *report)
 {
+    const struct space space = primary_space(self->journal);
+    const uint64_t reserve_bytes = space.total_bytes / 100 * FOLDER_FREE_PERCENT;
+
     if (self->is_placeholder)
         return write_placeholder(self, report);
-    if (self->journal->conf->redirects || !space_is_short(self->journal, self->asked.whole))
+    if (bytes_to_come(self) <= space.free_bytes - MIN(space.free_bytes, reserve_bytes) ||
+        rules_redirect_targets(self->journal->conf, self->owner, self->asked.whole) != 0)
         return write_stage(self, report);
     report_set(&self->refusal, RETRY, CAUSE_NO_SPACE,
         "no backup gets this file, so the primary must hold it, and its disk has no space for "
@@ -683,10 +677,31 @@ on_stage(void *arg, struct envelope *envelope)
     if (!self->base[0] && catalog_row_get(journal->catalog, self->owner, &old))
         self->old_size = old.size;
     self->skips_hash = !self->base[0] && !self->from && path_needs_no_hash(journal, self->owner);
-    self->is_placeholder = gets_placeholder(self);
+    self->is_placeholder =
+        m->is_served && allow_placeholder(journal, self->owner, m->whole, m->mtime_ns) == DONE;
     body_move(&self->parts, envelope_body(envelope));
     HASH_ADD(hh, journal->changes->stagings, asked.request, sizeof m->request, self);
     fiber_start(&journal->changes->stage_jobs, stage_job, NULL, self);
+}
+
+void
+on_ask_placeholder(void *arg, struct envelope *envelope)
+{
+    const struct message_ask_placeholder *m = &envelope_message(envelope)->ask_placeholder;
+    struct message_admin_response answer = { .request = m->id };
+    struct journal *journal = arg;
+    char *path = view_dup(m->uri);
+    struct catalog_row row;
+
+    catalog_row_get(journal->catalog, path, &row);
+    answer.outcome = allow_placeholder(journal, path, row.size, row.mtime_ns);
+    if (answer.outcome != DONE) {
+        answer.cause = answer.outcome == RETRY ? CAUSE_BUSY : CAUSE_INVALID_OPERATION;
+        answer.reason = view_of("the primary keeps its copy of this file");
+    }
+    host_post(journal->host, "router",
+        &(struct message){ .tag = ADMIN_RESPONSE, .admin_response = answer }, NULL);
+    free(path);
 }
 
 /* Find the staging of a request. NULL: the router has got the result. */

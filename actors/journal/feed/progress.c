@@ -102,7 +102,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
         return;
     feed->counts.failures++;
     feed_log_failure(self, b, m->outcome, m->reason);
-    if (m->cause == CAUSE_DAMAGED && row.kind != REMOVE && row.kind != MKDIR)
+    if (m->cause == CAUSE_DAMAGED && row.kind != REMOVE && row.kind != MKDIR && !row.is_placeholder)
         journal_repair_primary(self, path);
 }
 

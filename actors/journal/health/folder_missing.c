@@ -1,7 +1,8 @@
 /*
  * folder_missing - finds the files of a watched folder whose content the server has lost, so that
  * the watcher can send them again. The same goes for a placeholder that the rules no longer allow, once
- * `config apply` runs, or a backup waits to drop its copy.
+ * `config apply` runs, or a backup waits to drop its copy. We also name a file for which the folder has
+ * given a backup wrong bytes, because only the watcher can tell an edit from damage.
  */
 
 #include "actors/journal/health/health_internal.h"
@@ -85,8 +86,11 @@ add_if_awaited(void *context, const struct catalog_failed *failed)
     char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
-    return !catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row) ||
-        add_if_misplaced(context, &row);
+    if (!catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row))
+        return true;
+    if (row.is_placeholder && row.position == failed->position && failed->cause == CAUSE_DAMAGED)
+        add_missing(search, path);
+    return add_if_misplaced(context, &row);
 }
 
 static void

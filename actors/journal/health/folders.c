@@ -73,8 +73,10 @@ struct watched_folder {
     char left_out_paths[FOLDER_LIST_BYTES];
     uint64_t incomplete;
     char incomplete_path[FOLDER_TROUBLE_BYTES];
-    char lost_text[FOLDER_LIST_BYTES]; /* for the facts */
-    struct only_copies only_copies;    /* likewise */
+    char busy_paths[FOLDER_LIST_BYTES];
+    char lost_text[FOLDER_LIST_BYTES];  /* for the facts */
+    char busy_path[PATH_BYTES_MAX + 1]; /* likewise */
+    struct only_copies only_copies;     /* likewise */
     char unit[UNIT_NAME_BYTES];
 };
 
@@ -508,6 +510,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->incomplete = m->incomplete;
     snprintf(folder->incomplete_path, sizeof folder->incomplete_path, "%.*s",
         VIEW(m->incomplete_path));
+    snprintf(folder->busy_paths, sizeof folder->busy_paths, "%.*s", VIEW(m->busy_paths));
     follow_alarm(self, folder, m, is_new || !folder->has_reported);
     folder->has_reported = true;
     if (is_new) {
@@ -692,6 +695,26 @@ has_outgrown_primary(struct journal *self, const struct watched_folder *folder)
         (!folder->conf->is_external || machine == folder_this_machine());
 }
 
+/* Return a busy file of the watcher's list that a working backup still has to read; or NULL. */
+static const char *
+find_busy_file(struct journal *self, struct watched_folder *folder)
+{
+    char lines[FOLDER_LIST_BYTES], *rest = strcpy(lines, folder->busy_paths);
+    char *path = folder->busy_path;
+    struct catalog_row row;
+
+    for (const char *name; (name = strsep(&rest, "\n")) && *name;) {
+        if (snprintf(path, PATH_BYTES_MAX + 1, "%s/%s", folder->path, name) > PATH_BYTES_MAX ||
+            !catalog_row_get(self->catalog, path, &row) || !row.is_placeholder)
+            continue;
+        for (unsigned b = 0; b < self->backup_count; b++)
+            if (feed_of(self, b)->session.is_open && !limits_is_paused(self, b) &&
+                !feed_excludes(self, b, &row) && feed_lacks(self, b, &row))
+                return path + strlen(folder->path) + 1;
+    }
+    return NULL;
+}
+
 static struct folder_facts
 facts_of(struct journal *self, struct watched_folder *folder)
 {
@@ -709,6 +732,7 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .left_out_in = folder->left_out_paths,
         .incomplete = state == WATCHER_ALIVE ? folder->incomplete : 0,
         .incomplete_path = folder->incomplete_path,
+        .busy_path = state == WATCHER_ALIVE ? find_busy_file(self, folder) : NULL,
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
 

@@ -61,6 +61,7 @@ struct file_group {
     uint64_t stamp;      /* of the waiting files, after a spoiled attempt; else 0 */
     bool has_companions; /* a file NAME-* */
     bool is_torn, is_repeated;
+    bool is_hurried; /* a backup waits, so the files go as soon as the present save has ended */
     bool
         is_finished; /* the last event has closed a file that could not be copied while it was open */
     char name[];
@@ -258,7 +259,8 @@ is_in_lane(const struct watcher *self, const struct file_group *group)
 static uint64_t
 due_ms_of(const struct watcher *self, const struct file_group *group)
 {
-    const uint64_t rest_ms = MAX(group->least_wait_ms, group->wait_ms / REST_PART);
+    const uint64_t rest_ms =
+        group->is_hurried ? SENDING_MS : MAX(group->least_wait_ms, group->wait_ms / REST_PART);
     const uint64_t paced_ms = MIN(group->sent_ms + group->wait_ms, group->changed_ms + rest_ms);
 
     if (!group->is_torn && is_in_lane(self, group))
@@ -287,7 +289,7 @@ release(struct watcher *self, struct file_group *group)
     if (!group->is_torn)
         group->wait_ms = MIN(MAX(2 * group->wait_ms, bytes / READ_BYTES_PER_MS), WAIT_MAX_MS);
     group->is_repeated = group->is_torn;
-    group->is_torn = group->is_finished = false;
+    group->is_torn = group->is_finished = group->is_hurried = false;
     group->open_due_ms = group->stamp = 0;
     group->sent_ms = clock_ms();
 }
@@ -332,6 +334,15 @@ pace_release_within(struct watcher *self, const char *directory)
     for (struct file_group *group = self->groups; group; group = group->hh.next)
         if (group->waiting && watch_is_within(group->name, directory))
             release(self, group);
+}
+
+void
+pace_hurry(struct watcher *self, const char *path)
+{
+    struct file_group *group = group_of(self, path);
+
+    job_add(&group->waiting, path);
+    group->is_hurried = true;
 }
 
 bool

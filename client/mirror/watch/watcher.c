@@ -182,6 +182,7 @@ begin_comparison(struct watcher *self)
     read_secrets(self);
     hash_cache_merge(&self->plan.hashes);
     events_open(self);
+    resending_begin_comparison(self);
     job_add(&self->listings[BACKGROUND], "");
     left_out_look_again(self, ""); /* a snapshot becomes writable without an event */
     for (const struct watch_job *job = self->protected; job; job = job->hh.next)
@@ -196,6 +197,7 @@ end_comparison(struct watcher *self)
     bytes_free(&self->plan.hashes.earlier);
     hash_cache_merge(&self->plan.hashes);
     owners_queue_directory(self, "");
+    resending_end_comparison(self);
     self->is_comparing = false;
     self->has_compared = self->has_ever_compared = true;
     self->report_ms = 0;
@@ -233,7 +235,7 @@ count_failed(const struct watcher *self, const struct watch_job **first)
     size_t count = 0;
 
     for (const struct watch_job *job = self->failed; job; job = job->hh.next)
-        if (job->failures > (job->gets_silent_retry ? 1 : 0) && count++ == 0)
+        if ((job->stamp != 0 || job->failures > (job->gets_silent_retry ? 1 : 0)) && count++ == 0)
             *first = job;
     return count;
 }
@@ -245,6 +247,23 @@ explain_difference(const struct watcher *self)
         return "is new or is not mounted, or the server was recovered";
     return self->has_pool_loss ? "has lost many files, so a disk of its pool may have dropped out"
                                : "has lost many files while it was not watched";
+}
+
+/* With a very long path, the status has only its general advice. */
+static void
+describe_altered(const struct watcher *self, const struct watch_job *failed,
+    char text[FOLDER_TROUBLE_BYTES])
+{
+    char *path = memory_print("%s/%s", self->top, failed->path);
+    char *advised = memory_print("%s. " ADVICE "If a backup has the recorded bytes: " CMD
+                                 "knarr restore %s --at 0s --overwrite" CMD_END
+                                 ". To keep the present bytes: " CMD "touch %s" CMD_END,
+        failed->reason, shell_word(path).text, shell_word(path).text);
+
+    snprintf(text, FOLDER_TROUBLE_BYTES, "%s",
+        strlen(advised) < FOLDER_TROUBLE_BYTES ? advised : failed->reason);
+    free(advised);
+    free(path);
 }
 
 /*
@@ -282,6 +301,10 @@ describe(const struct watcher *self, const struct message_folder_report *m,
             excluded, excluded == 1 ? "path is" : "paths are", self->excluded->path);
         return HEALTH_FOLDER_EXCLUDES_CHANGED;
     }
+    if (first && first->stamp != 0) {
+        describe_altered(self, first, text);
+        return HEALTH_FOLDER_FILE_ALTERED;
+    }
     if (first) {
         snprintf(text, FOLDER_TROUBLE_BYTES, "%zu %s not sent: %s", failed,
             failed == 1 ? "path is" : "paths are", first->reason);
@@ -309,7 +332,8 @@ log_state(struct watcher *self, enum health_code code, const char *trouble)
 
     if (self->plan.is_aborted)
         state = memory_print("%s", self->plan.error.text);
-    else if (code == HEALTH_FOLDER_UNREADABLE && remedy_advice(trouble))
+    else if ((code == HEALTH_FOLDER_UNREADABLE || code == HEALTH_FOLDER_FILE_ALTERED) &&
+        remedy_advice(trouble))
         state = memory_print("%s", trouble);
     else
         state =
@@ -359,6 +383,20 @@ correct_free_space(struct watcher *self, uint64_t reported_bytes)
     self->plan.free_bytes = MIN(MAX(self->plan.free_bytes, least_bytes), reported_bytes);
 }
 
+/* The comparison finds the files that need the other form. */
+static void
+follow_mode(struct watcher *self, bool takes_placeholders)
+{
+    const bool has_served = self->plan.serves;
+
+    if (takes_placeholders)
+        serving_start(self);
+    serving_resume(self);
+    self->plan.serves = takes_placeholders && serving_has_started(self);
+    if (self->plan.serves != has_served)
+        self->compare_ms = MIN(self->compare_ms, clock_ms());
+}
+
 static void
 take_answer(struct watcher *self, const struct folder *folder)
 {
@@ -367,9 +405,7 @@ take_answer(struct watcher *self, const struct folder *folder)
     follow_settings(self, folder);
     correct_free_space(self, m->free_bytes);
     self->plan.keeps_holes = m->keeps_holes;
-    if (m->has_no_copy)
-        serving_start(self);
-    self->plan.serves = m->takes_placeholders && self->serving;
+    follow_mode(self, m->takes_placeholders);
     self->server_revision = m->revision;
     self->may_be_away = m->away_days > 0;
     self->has_new_baseline = false;
@@ -398,7 +434,7 @@ take_answer(struct watcher *self, const struct folder *folder)
 /* Fill in the fields that a server of knarr 1.1 would refuse. */
 static void
 add_newer_fields(const struct watcher *self, struct message_folder_report *m,
-    char left_out[FOLDER_LIST_BYTES])
+    char left_out[FOLDER_LIST_BYTES], char busy[FOLDER_LIST_BYTES])
 {
     if (self->server_revision < 2)
         return;
@@ -406,6 +442,8 @@ add_newer_fields(const struct watcher *self, struct message_folder_report *m,
     m->is_unplugged = self->is_unplugged && !self->has_left_changes;
     m->left_out = left_out_list(self, left_out);
     m->left_out_paths = view_of(left_out);
+    resending_list_busy(self, busy);
+    m->busy_paths = view_of(busy);
     m->incomplete = HASH_COUNT(self->owners.incomplete);
     m->incomplete_path = view_of(self->owners.incomplete ? self->owners.incomplete->path : "");
 }
@@ -414,6 +452,7 @@ static void
 report(struct watcher *self, bool ends)
 {
     char trouble[FOLDER_TROUBLE_BYTES], held[FOLDER_LIST_BYTES] = "", left_out[FOLDER_LIST_BYTES];
+    char busy[FOLDER_LIST_BYTES];
     char *baseline = self->has_new_baseline ? sources_print_baseline(self) : NULL;
     struct message_folder_report m = { .uri = view_of(self->plan.uri),
         .watcher = self->number,
@@ -435,7 +474,7 @@ report(struct watcher *self, bool ends)
     code = describe(self, &m, trouble);
     m.code = view_of(*trouble ? health_kinds[code].code : "");
     m.trouble = view_of(trouble);
-    add_newer_fields(self, &m, left_out);
+    add_newer_fields(self, &m, left_out, busy);
     if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)
         self->course = strcmp(result.cause, "not_found") == 0 ? WATCH_IS_REMOVED : WATCH_IS_REFUSED;
     if (result.outcome != KNARR_DONE)
@@ -532,6 +571,8 @@ step(struct watcher *self)
         begin_flush(self);
     self->is_flush_due = false;
     work_step(self);
+    if (resending_step(self)) /* only now, because work_step() clears the wakeup */
+        due_ms = 0;
     sources_review(self);
     review_ms = absences_step(self);
     schedule_comparison(self);
@@ -574,7 +615,7 @@ watcher_fini(struct watcher *self)
     struct hash_cache *hashes = &self->plan.hashes;
 
     work_close(self);
-    serving_stop(self); /* only now: an upload may have waited for a backup */
+    serving_close(self);
     owners_close(self);
     if (hashes->present.length > 0) {
         bytes_add(&hashes->present, bytes_view(&hashes->earlier));
@@ -653,7 +694,8 @@ watcher_init(struct watcher *self, const struct watch_args *args)
     read_secrets(self);
     self->mount_table = fopen("/proc/self/mounts", "re");
     self->wakeup = self->mount_table ? wakeup_new() : NULL;
-    if (!self->wakeup || getrandom(&self->number, sizeof self->number, 0) < 0)
+    if (!self->wakeup || !serving_open(self) ||
+        getrandom(&self->number, sizeof self->number, 0) < 0)
         copy_fail(plan, "the watcher cannot start: %s", strerror(errno));
     return !plan->has_failed;
 }

@@ -25,7 +25,7 @@
  *
  * Network mounts and snapshots below the top stay out of the copy; see left_out.c. The owners and ACLs
  * of directories wait for the end of a hold; see owners.c. If the folder has no second copy, serving.c
- * reads its large files for the backups.
+ * reads its large files for the backups. resending.c has the reasons to send an unchanged file again.
  *
  * watcher.c has the loop, and reports to the server between its steps, each of which is short. The
  * same thread reads the directory, so a hung disk ends the reports, and the server notices the
@@ -62,14 +62,17 @@ enum priority { URGENT, BACKGROUND, PRIORITIES }; /* from an event; from a compa
 /* A queue is a pointer to its oldest job, and has each path once. */
 struct watch_job {
     UT_hash_handle hh;
-    bool is_deep;      /* a directory also needs a listing */
-    bool is_missing;   /* in `paths` and `large`: the server has lost the content */
-    bool is_cleared;   /* in `paths` and `listings`: what is gone here needs no review */
-    bool is_absent;    /* in `paths`: the server's listing has just lacked the name */
-    bool is_held;      /* in `protected`, `absences`, `directories`: the path waits for `accept` */
-    bool is_snapshot;  /* in `left_out`; else it is a mount */
-    bool hides_files;  /* in `left_out`: the copy has other files there */
-    bool is_directory; /* in `absences`, like the next field */
+    bool is_deep;     /* a directory also needs a listing */
+    bool resends;     /* in `paths` and `large`: send the file even if the server has its hash */
+    bool is_cleared;  /* in `paths` and `listings`: what is gone here needs no review */
+    bool is_absent;   /* in `paths`: the server's listing has just lacked the name */
+    bool is_held;     /* in `protected`, `absences`, `directories`: the path waits for `accept` */
+    bool is_snapshot; /* in `left_out`; else it is a mount */
+    bool hides_files; /* in `left_out`: the copy has other files there */
+    bool was_being_read; /* in the misses of serving.c: the backup had begun to read the file */
+    /* In `large`: the plan's `known_stamp`. In `failed`: of an altered file. Of a miss: the version. */
+    uint64_t stamp;
+    bool is_directory;      /* in `absences`, like the next field */
     struct bytes digests;   /* of the hashes of the server's files at and below the path */
     unsigned failures;      /* in `failed`, like the next fields */
     bool gets_silent_retry; /* the first failure is not reported */
@@ -123,6 +126,12 @@ struct owners {
     bool has_failed;     /* the last step */
     struct report error; /* of a step that has failed again; or "" */
     uint64_t retry_ms;
+};
+
+struct resending {
+    struct watch_job *busy; /* `failures` counts the misses while no real copy would fit */
+    bool has_postponed;     /* the primary keeps a real copy until a backup has the file */
+    uint64_t wait_ms;       /* for the comparison that then asks again */
 };
 
 /* What a watcher of an external folder knows without the server, which it does not trust. */
@@ -212,7 +221,8 @@ struct watcher {
 
     struct absences absences;
     struct owners owners;
-    struct serving *serving; /* or NULL */
+    struct resending resending;
+    struct serving *serving;
 };
 
 /* watcher.c */
@@ -251,7 +261,8 @@ bool pace_holds(struct watcher *, const char *path);        /* the file waits fo
 /* Queue the waiting files that are due, or all. Returns the next due time. */
 uint64_t pace_release(struct watcher *, bool releases_all);
 void pace_release_within(struct watcher *, const char *directory); /* whether due or not */
-bool pace_is_empty(const struct watcher *);                        /* no file waits */
+void pace_hurry(struct watcher *, const char *path); /* it need not wait for its turn, once */
+bool pace_is_empty(const struct watcher *);          /* no file waits */
 void pace_list_waiting(const struct watcher *, struct watch_job **into);
 void pace_close(struct watcher *);
 
@@ -271,6 +282,8 @@ void work_add_cleared(struct watcher *, const char *path, enum priority);
 void work_send_missing(struct watcher *);
 void work_cancel(struct watcher *, const char *path); /* large uploads within the path */
 void work_retry(struct watcher *, bool retries_all);  /* queue the failed paths that are due */
+/* Return true if a large file is being sent, or is next. */
+bool work_is_under_way(const struct watcher *, const char *path);
 void work_step(struct watcher *);
 bool work_is_ready(const struct watcher *); /* for another step */
 bool work_is_done(const struct watcher *, enum priority);
@@ -353,9 +366,30 @@ uint64_t owners_step(struct watcher *); /* returns the next due time */
 void owners_close(struct watcher *);
 
 /* serving.c */
-void serving_start(struct watcher *);  /* unless it has started */
+bool serving_open(struct watcher *);  /* false: see errno */
+void serving_start(struct watcher *); /* the threads, unless they run */
+bool serving_has_started(const struct watcher *);
+void serving_resume(struct watcher *); /* the server has answered, so lost connections may return */
 void serving_follow(struct watcher *); /* call when `left_out` has changed */
-void serving_stop(struct watcher *);
+void serving_admit(struct watcher *, const char *directory); /* its file system is in the copy */
+void serving_withhold(struct watcher *, uint64_t stamp);     /* of an altered file */
+/* Return the files that have changed since the version that a backup asked for. */
+struct watch_job *serving_take_misses(struct watcher *);
+void serving_close(struct watcher *);
+
+/* resending.c */
+/* Return true if the server's file, or a compared one, should be sent again in the other form. */
+bool resending_converts(struct watcher *, const struct copy_item *);
+/* Set `resends`, `known_stamp` and `is_busy` of the plan. False: the file is altered, and fails. */
+bool resending_prepare(struct watcher *, const struct copy_item *local, bool is_missing,
+    bool is_absent);
+void resending_finish(struct watcher *); /* clears these three again */
+void resending_note_result(struct watcher *, const char *path, const struct copy_plan *);
+bool resending_step(struct watcher *); /* true: pace.c may have more to do */
+void resending_list_busy(const struct watcher *,
+    char list[FOLDER_LIST_BYTES]); /* as in FOLDER_REPORT */
+void resending_begin_comparison(struct watcher *);
+void resending_end_comparison(struct watcher *);
 
 /* absences.c */
 void absences_add(struct watcher *, const struct copy_item *stored);

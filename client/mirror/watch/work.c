@@ -81,7 +81,7 @@ work_send_missing(struct watcher *self)
         if (watch_may_read(&self->plan, path, false) && !job_find(self->failed, path) &&
             !protection_covers(self, path) && nofollow_stat(self->plan.top_fd, path, &found) &&
             !S_ISDIR(found.st_mode))
-            job_add(&self->paths[BACKGROUND], path)->is_missing = true;
+            job_add(&self->paths[BACKGROUND], path)->resends = true;
     }
 }
 
@@ -115,9 +115,8 @@ can_wait(struct watcher *self, const char *path)
     return self->flushed == self->flushes && pace_holds(self, path);
 }
 
-/* Return true if a large file is being sent, or is next. A retry would only repeat that attempt. */
-static bool
-is_under_way(const struct watcher *self, const char *path)
+bool
+work_is_under_way(const struct watcher *self, const char *path)
 {
     for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
         if (lane->path && strcmp(lane->path, path) == 0)
@@ -125,13 +124,14 @@ is_under_way(const struct watcher *self, const char *path)
     return job_find(self->large[URGENT], path) || job_find(self->large[BACKGROUND], path);
 }
 
+/* The retry of a file that is under way would only repeat that attempt. */
 void
 work_retry(struct watcher *self, bool retries_all)
 {
     for (struct watch_job *job = self->failed; job; job = job->hh.next)
         if (retries_all ||
             (job->due_ms <= clock_ms() && !can_wait(self, job->path) &&
-                !is_under_way(self, job->path)))
+                !work_is_under_way(self, job->path)))
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
 
@@ -221,8 +221,6 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
         .wakeup = self->wakeup,
         .args = self->args,
         .path = path,
-        .size = copy_space_for(&self->plan,
-            &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size }),
         .stamp = local_stamp(&found),
         .plan = { .frontend = self->plan.frontend,
             .keeps_errors = true,
@@ -235,8 +233,12 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
             .keeps_holes = self->plan.keeps_holes,
             .serves = self->plan.serves,
             .usual = self->plan.usual,
-            .is_missing = job->is_missing,
+            .resends = job->resends,
+            .known_stamp = job->stamp,
+            .is_busy = job_find(self->resending.busy, path),
             .is_cancelled = &lane->is_cancelled } };
+    lane->size = copy_space_for(&lane->plan,
+        &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size });
     self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
     lane->thread = thread_start(lane_run, lane);
     if (!lane->thread)
@@ -260,8 +262,10 @@ lane_end(struct watcher *self, struct lane *lane)
     if (lane->thread)
         thread_join(&lane->thread);
     is_sent = !lane->is_cancelled && !lane->plan.has_failed && lane->has_compared;
-    if (!lane->is_cancelled)
+    if (!lane->is_cancelled) {
         record_result(self, lane->path, lane->plan.has_failed ? lane->plan.error.text : NULL);
+        resending_note_result(self, lane->path, &lane->plan);
+    }
     protection_note(self, lane->path,
         (struct protection_look){ !is_sent,
             .local = &(struct copy_item){ .destroys = lane->destroys } });
@@ -463,6 +467,17 @@ clear_gone_path(struct watcher *self, struct watch_job *job, enum priority prior
     return true;
 }
 
+static void
+queue_large(struct watcher *self, const struct copy_item *item, enum priority priority)
+{
+    struct watch_job *job =
+        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], item->path);
+
+    job->resends |= self->plan.resends;
+    if (self->plan.resends)
+        job->stamp = self->plan.known_stamp;
+}
+
 /* Pass a local entry to the plan or to a queue. False: a listing or a lane continues the job. */
 static bool
 examine_local(struct watcher *self, struct watch_job *job, struct copy_item *item,
@@ -474,19 +489,21 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
     if ((is_large || item->is_directory) && *job->path && !is_absent &&
         !clear_path(self, job->path, item))
         return true;
+    if (!resending_prepare(self, item, job->resends, is_absent))
+        return true;
     if (is_large) {
-        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], job->path)
-            ->is_missing |= job->is_missing;
+        queue_large(self, item, priority);
+        resending_finish(self);
         return false;
     }
     plan->is_protected = protection_covers(self, job->path);
-    plan->is_missing = job->is_missing;
     plan->is_absent = is_absent && !plan->is_protected;
     if (*job->path)
         copy_plan_item(plan, item);
     if (item->is_blocked && clear_path(self, job->path, item))
         copy_plan_item(plan, item);
-    plan->is_protected = plan->is_missing = plan->is_absent = false;
+    plan->is_protected = plan->is_absent = false;
+    resending_finish(self);
     if (item->is_directory && item->has_other_mode)
         owners_queue_directory(self, job->path);
     if (item->is_directory && (job->is_deep || job_find(self->failed, job->path))) {
@@ -588,8 +605,10 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
             send_paths(self, priority, 1);
             continue;
         }
-        if (has_failed || is_complete[i])
+        if (has_failed || is_complete[i]) {
             record_result(self, (*queue)->path, error_of(self));
+            resending_note_result(self, (*queue)->path, &self->plan);
+        }
         job_drop(queue, *queue);
     }
 }
@@ -631,6 +650,12 @@ explains_removal(const struct listing *listing, const char *path)
         (listing->is_cleared || !sources_is_on_pool(listing->watcher, path));
 }
 
+static bool
+is_equal_file(const struct copy_item *compared)
+{
+    return !compared->is_directory && !compared->needs_copy && !compared->has_other_mode;
+}
+
 /*
  * Queue an entry that differs. An entry that the folder lacks is an absence, unless an event explains
  * that, or the protection holds it anyway.
@@ -648,10 +673,10 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     struct watcher *self = listing->watcher;
     struct watch_job *job;
 
-    if (item->has_omissions && !item->has_other_mode) {
+    if (item->has_omissions && !item->has_other_mode)
         owners_note_omissions(self, item);
+    if (!is_extra && is_equal_file(item) && !resending_converts(self, item))
         return;
-    }
     if (is_extra && (excluded_take(self, item) || awaits_clearing(listing, item->path)))
         return;
     if (is_extra && !protection_covers(self, item->path) && !left_out_covers(self, item->path) &&
@@ -681,6 +706,7 @@ list_directory(struct watcher *self, enum priority priority)
     if (!left_out_take(self, item.path) && watch_reaches(self, item.path) &&
         copy_stat_local(&self->plan, &item) && item.is_directory) {
         events_watch(self, &item);
+        serving_admit(self, item.path);
         copy_list_differences(&self->plan, &item, take_difference,
             &(struct listing){ self, priority, self->listings[priority]->is_cleared });
         protection_note(self, item.path,
@@ -751,6 +777,7 @@ work_close(struct watcher *self)
     jobs_clear(&self->protected);
     jobs_clear(&self->excluded);
     jobs_clear(&self->left_out);
+    jobs_clear(&self->resending.busy);
     absences_clear(self);
     pace_close(self);
 }
