@@ -115,6 +115,7 @@ def test_a_placeholder_does_not_pass_for_a_real_copy(site):
     watching(site, PHOTOS)
     with stopped(site):
         shutil.copy2(site.path("placeholder"), on(site, "primary", "film.mp4"))
+        site.configure([keeping(site)], knarr=folder(site, external=True))  # a watcher would repair the file first
     has(site.knarr("verify", code=1), "film.mp4", "damaged")
     assert site.run("read", URI + "/film.mp4").stdout == PHOTOS["film.mp4"]
     site.knarr("verify", "--repair")
