@@ -11,6 +11,7 @@ from support import MIB, SEED, LeftOut, backup, content_of, files_in, same, unti
 from support.calls import under_strace
 from support.folders import await_ok, entries, folder, remove, start_watcher
 from support.image import LOG_DROPPED, LOG_FLUSHED, Image, cut, reason_against_images
+from support.placeholders import placeholders
 from support.trees import URI, make, on
 from support.versions import moment
 
@@ -122,4 +123,32 @@ def test_a_first_copy_goes_on_after_each_cut_and_what_it_has_acknowledged_is_the
     site.knarr("verify", "--content")
     same({name: content_of(on(site, "b1", name)) for name in files}, files)
     assert answered
+    site.stop()
+
+
+@on_each_file_system
+def test_a_folder_without_a_copy_survives_cuts_of_its_three_disks(site, disk):
+    """The folder is edited between the cuts, and may itself lose these edits."""
+    chance, disks = random.Random(SEED), [disk("source"), disk("data"), disk("usb")]
+    os.symlink("usb/knarr", site.path("b1"))
+    os.mkdir(site.path("usb/knarr"))
+    files = {"d/%d/%d" % (number // 20, number): chance.randbytes(chance.choice([100, 100_000, 100_000, MIB])) for number in range(100)}
+    make(site, files)
+    subprocess.run(["sync", "-f", site.path("source")], check=True)
+    site.configure([backup("b1", site.path("usb/knarr"), keep_days=7)], knarr=folder(site, copy=False, exclude=["lost+found"]))
+    for goal in sorted(chance.sample(range(1, len(files)), 8)):
+        site.start()
+        until(lambda: len(files_in(on(site, "b1"))) >= goal, "the backup has %d files" % goal)
+        make(site, {name: chance.randbytes(len(files[name])) for name in chance.sample(sorted(files), 2)})
+        site.run("wait", "--timeout", "%.2f" % chance.uniform(0.01, 0.3))
+        site.stop(signal.SIGKILL)
+        for image in disks:
+            cut(image.mount_point, chance.choice([LOG_DROPPED, LOG_FLUSHED]))
+            image.remount()
+    site.start()
+    site.in_sync()
+    await_ok(site)
+    site.knarr("verify", "--content")
+    assert placeholders(site)
+    same([name for name in files if content_of(on(site, "b1", name)) != content_of(site.path("source", name))], [])
     site.stop()
