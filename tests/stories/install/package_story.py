@@ -4,6 +4,7 @@ Each story begins with a new installation.  --record writes the output into the 
 """
 
 import contextlib
+import os
 import re
 import subprocess
 import urllib.request
@@ -205,6 +206,26 @@ def test_one_command_protects_a_folder_in_a_private_home(machine, shell):
     assert on_backup() == ["b", "c"]
     run_ok(shell, "knarr status --check && sudo knarr folder remove mine")
     assert machine.shell("find /etc/systemd/system -name 'knarr-folder@*'; pidof knarr || true") == ""
+
+
+def test_a_private_folder_five_times_the_free_space_is_protected_and_comes_back(machine, shell):
+    """The server may not read the folder, so every large file must come from the watcher's unit."""
+    files = int(os.environ.get("KNARR_TEST_FILES", 2000))  # a fifth of them are photos
+    free_kib = 100_000 + 6 * files
+    try:
+        machine.shell("systemctl stop knarr; cp -a /var/lib/knarr /disks/state;"
+                      "mount -t tmpfs -o size=$(($(du -sk /disks/state | cut -f1) + %d))k none /var/lib/knarr;"
+                      "cp -a /disks/state/. /var/lib/knarr; rm -r /disks/state; systemctl start knarr" % free_kib)
+        shell.compare(beginning)
+        run_ok(shell, "mkdir -m 700 Pictures; cd Pictures; seq %d | split -a 4 -l 1 - note" % (files * 4 // 5))
+        run_ok(shell, "head -c %dk /dev/urandom >all; split -a 4 -n %d all photo; rm all; cd" % (5 * free_kib, files // 5))
+        has(run_ok(shell, "sudo knarr folder add Pictures"), "--copy")
+        until(lambda: shell.run("knarr wait --timeout 20")[0] == 0, "the first copy", seconds=900)
+        run_ok(shell, "sudo diff -r Pictures /mnt/usb/knarr/default/resources/Pictures && knarr status --check")
+        run_ok(shell, "mv Pictures lost; sudo knarr restore ~/Pictures && diff -r -x .knarr lost Pictures")
+    finally:
+        machine.shell("systemctl stop knarr 'knarr-folder@*'; umount -l /var/lib/knarr;"
+                      "find /etc/systemd/system -name 'knarr-folder@*' -prune -exec rm -r {} +; systemctl daemon-reload")
 
 
 def test_the_watcher_of_roots_folder_may_only_read(machine, shell):
