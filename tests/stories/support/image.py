@@ -50,8 +50,10 @@ class Image:
         run("mount", "-t", self.kind, "-o", "loop", self.file, self.mount_point)
 
     def remount(self):
-        """Bring the file system back after a cut. A killed program may need a moment to let go of it."""
+        """Bring the file system back after a cut. A killed program may need a moment to let go of it. So may a program
+        with a copy of our mounts, and until then a new mount would get the dead file system again."""
         until(lambda: subprocess.run(["umount", self.mount_point], capture_output=True).returncode == 0, "the disk is free")
+        until(lambda: not subprocess.check_output(["losetup", "--associated", self.file]), "the loop device is gone")
         self.mount()
 
     def mount_a_copy(self):
