@@ -292,6 +292,7 @@ def mount_disk(life):
         poll(lambda: not folder.is_held(life), "the hold ends with the disk's return")
         folder.await_watcher(life)
         delete(life, "folder/usb/film.txt")
+    folder.settle(life)  # the mount point has metadata of its own
 
 
 def rename(life, source, target):
