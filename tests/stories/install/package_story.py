@@ -219,7 +219,7 @@ def test_a_private_folder_five_times_the_free_space_is_protected_and_comes_back(
         shell.compare(beginning)
         run_ok(shell, "mkdir -m 700 Pictures; cd Pictures; seq %d | split -a 4 -l 1 - note" % (files * 4 // 5))
         run_ok(shell, "head -c %dk /dev/urandom >all; split -a 4 -n %d all photo; rm all; cd" % (5 * free_kib, files // 5))
-        has(run_ok(shell, "sudo knarr folder add Pictures"), "--copy")
+        has(run_ok(shell, "sudo knarr folder add Pictures"), "no second copy")
         until(lambda: shell.run("knarr wait --timeout 20")[0] == 0, "the first copy", seconds=900)
         run_ok(shell, "sudo diff -r Pictures /mnt/usb/knarr/default/resources/Pictures && knarr status --check")
         run_ok(shell, "mv Pictures lost; sudo knarr restore ~/Pictures && diff -r -x .knarr lost Pictures")
