@@ -111,8 +111,7 @@ read_for_client(struct job *job)
             job->unheard->name);
     return report_set(job->report, RETRY, CAUSE_NETWORK,
         "the primary keeps no copy of %s, and backup '%s' is not connected, or cannot read it. "
-        "Take "
-        "it from its folder, or see " CMD "knarr status" CMD_END,
+        "Take it from its folder, or see " CMD "knarr status" CMD_END,
         name.text, job->unheard->name);
 }
 

@@ -459,8 +459,8 @@ write_served(struct staging *self, struct report *report)
         rules_redirect_targets(self->journal->conf, self->owner, self->asked.whole) != 0)
         return write_stage(self, report);
     report_set(&self->refusal, RETRY, CAUSE_NO_SPACE,
-        "no backup gets this file, so the primary must hold it, and its disk has no space for "
-        "that");
+        "no backup gets this file, so the primary must hold it, "
+        "and its disk has no space for that");
     *report = self->refusal;
     return RETRY;
 }
