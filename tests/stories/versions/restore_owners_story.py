@@ -303,6 +303,7 @@ def test_a_number_with_another_name_needs_yes(site, users, conflict):
 
 
 def test_a_caller_takes_the_place_of_a_missing_usual_owner(site):
+    needs_root()
     site.run_as_nobody()
     lose_anns_folder(site)
     give(source(site), NOBODY)
