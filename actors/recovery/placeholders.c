@@ -31,9 +31,9 @@ placeholder_is_wanted(const struct recovery_run *run, const char *path, uint64_t
 {
     const struct conf *conf = run->conf;
 
-    return run_allows_placeholders(run) && size > PLACEHOLDER_ABOVE_BYTES &&
+    return run_allows_placeholders(run) &&
         conf_takes_placeholders(conf, conf_folder_of(conf, path)) &&
-        rules_redirect_targets(conf, path, size) == 0 && rules_backups(conf, path, size) != 0;
+        rules_allow_placeholder(conf, path, size);
 }
 
 /* ---- the present copy ---------------------------------------------------------------------- */
