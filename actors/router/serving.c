@@ -49,7 +49,7 @@ serves(const struct session *session, const char *path)
     return session->serving.top && path_is_under(view_of(path), view_of(session->serving.top));
 }
 
-/* Answer a SERVE with the question, or with NULL with none. */
+/* Answer a SERVE with the question. */
 static void
 ask(struct request *r, struct question *take_question)
 {
@@ -57,15 +57,12 @@ ask(struct request *r, struct question *take_question)
     struct bytes packed = { NULL, 0, 0 };
     struct body body;
 
-    serving->ticket = take_question ? take_question->fetch.ticket : 0;
+    serving->ticket = take_question->fetch.ticket;
     serving->asked_ms = clock_ms();
-    if (take_question) {
-        take_question->fetch.path = view_of(take_question->path + strlen(serving->top) + 1);
-        message_append(&(struct message){ .tag = FETCH, .fetch = take_question->fetch }, &packed);
-    }
+    take_question->fetch.path = view_of(take_question->path + strlen(serving->top) + 1);
+    message_append(&(struct message){ .tag = FETCH, .fetch = take_question->fetch }, &packed);
     body_take(&body, &packed);
-    request_end(r,
-        &(struct message){ .tag = PAGE, .page = { r->id, .count = take_question != NULL } }, &body);
+    request_end(r, &(struct message){ .tag = PAGE, .page = { r->id, .count = 1 } }, &body);
     free(take_question);
 }
 
