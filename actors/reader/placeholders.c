@@ -21,7 +21,7 @@
 static enum outcome
 take_bytes(struct job *job, struct envelope *answer, struct report *why)
 {
-    const struct message_folder_bytes *m = &envelope_message(answer)->folder_bytes;
+    const struct message_serve *m = &envelope_message(answer)->serve;
     const struct view bytes = body_view(envelope_body(answer));
     struct reading *reading = job->reading;
 
@@ -42,8 +42,8 @@ ask_watcher(struct job *job, struct report *why)
     enum outcome outcome;
 
     host_post(job->all->host, "router",
-        &(struct message){ .tag = READ_FOLDER,
-            .read_folder = { ++job->all->next_ticket, view_of(reading->path), reading->entry.size,
+        &(struct message){ .tag = FETCH,
+            .fetch = { ++job->all->next_ticket, view_of(reading->path), reading->entry.size,
                 reading->entry.mtime_ns, reading->offset, reading->length } },
         NULL);
     answer = job_await(job, 0, clock_ms() + 2 * FOLDER_FETCH_MS); /* its turn, and then the read */

@@ -518,7 +518,7 @@ static const struct handler handlers[] = {
     { INSPECT, on_inspect },
     { ROUTED, on_source },
     { LOCATED, on_source },
-    { FOLDER_BYTES, on_source },
+    { SERVE, on_source },
     { BACKUP_ADVANCES, on_source },
     { BACKUP_RESPONSE, on_source },
     { RECONFIGURE, on_reconfigure },

@@ -147,7 +147,7 @@ ticket_of(const struct message *answer)
 {
     switch (answer->tag) {
     case LOCATED: return answer->located.ticket;
-    case FOLDER_BYTES: return answer->folder_bytes.ticket;
+    case SERVE: return answer->serve.ticket;
     case ROUTED: return answer->routed.request;
     default: return answer->backup_response.request;
     }

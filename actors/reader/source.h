@@ -100,7 +100,7 @@ void sources_init(struct sources *, const struct conf *);
 void sources_fini(struct sources *); /* after the end of all jobs */
 /* Follow a reload. Backups may be new or gone, so every read of a holder begins again. */
 void sources_reconfigure(struct sources *);
-/* Take a ROUTED, LOCATED, FOLDER_BYTES, BACKUP_RESPONSE or BACKUP_ADVANCES. */
+/* Take a ROUTED, LOCATED, SERVE, BACKUP_RESPONSE or BACKUP_ADVANCES. */
 void sources_receive(struct sources *, struct envelope *);
 void sources_woken(struct sources *);                             /* for timeouts */
 void sources_scan(struct sources *, const struct message_scan *); /* primary_scan.c */

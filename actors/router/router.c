@@ -400,7 +400,7 @@ static const struct handler handlers[] = {
     { FOLDERS, on_folders },
     { ASK_PLACEHOLDER, on_placeholder_question },
     { SERVE, on_serve },
-    { READ_FOLDER, on_read_folder },
+    { FETCH, on_fetch },
     { FOLDER_REPORT, on_watcher_report },
     { SNAPSHOT_REPORT, on_snapshot_state },
     { VERIFY, on_verify },

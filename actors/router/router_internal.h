@@ -141,7 +141,7 @@ void answers_woken(struct router *);
 /* serving.c */
 void on_placeholder_question(void *, struct envelope *);
 void on_serve(void *, struct envelope *);
-void on_read_folder(void *, struct envelope *);
+void on_fetch(void *, struct envelope *);
 void serving_woken(struct router *);
 void serving_end(struct router *, struct session *);
 

@@ -1,8 +1,8 @@
 /*
  * serving - passes the reader's questions for a folder's files to its watcher, and the bytes back.
  *
- *     the reader ──READ_FOLDER──▶ router ──PAGE with a FETCH──▶ the watcher
- *                ◀─FOLDER_BYTES──        ◀──the next SERVE────
+ *     the reader ──FETCH──▶ router ──PAGE with the FETCH──▶ the watcher
+ *                ◀─SERVE───        ◀──the next SERVE───────
  *
  * The server never connects to a watcher, and the watcher listens nowhere. It keeps a few connections,
  * each with one SERVE that waits here until there is a question. The next SERVE brings the answer.
@@ -23,23 +23,25 @@ enum { STALL_MS = 2000, REVIEW_MS = 250 };
 
 struct question {
     struct question *prev, *next;
-    struct message_fetch fetch;
+    struct message_fetch fetch; /* ask() sets its path */
     uint64_t asked_ms;
     char path[];
 };
 
 static void
-send_bytes(struct router *self, struct message_folder_bytes m, struct body *take_body)
+send_to_reader(struct router *self, struct message_serve m, struct body *take_body)
 {
-    host_post(self->host, "reader", &(struct message){ .tag = FOLDER_BYTES, .folder_bytes = m },
-        take_body);
+    host_post(self->host, "reader", &(struct message){ .tag = SERVE, .serve = m }, take_body);
 }
 
 static void
 fail(struct router *self, uint64_t ticket, const char *reason)
 {
-    send_bytes(self,
-        (struct message_folder_bytes){ ticket, RETRY, CAUSE_NETWORK, .reason = view_of(reason) },
+    send_to_reader(self,
+        (struct message_serve){ .ticket = ticket,
+            .outcome = RETRY,
+            .cause = CAUSE_NETWORK,
+            .reason = view_of(reason) },
         NULL);
 }
 
@@ -105,16 +107,14 @@ find_watcher(struct router *self, const char *path)
  * hanging folder would soon have them all. Test: a_stopped_watcher_delays_no_other_path.
  */
 void
-on_read_folder(void *arg, struct envelope *envelope)
+on_fetch(void *arg, struct envelope *envelope)
 {
-    const struct message_read_folder *m = &envelope_message(envelope)->read_folder;
+    const struct message_fetch *m = &envelope_message(envelope)->fetch;
     struct question *question = memory_new(sizeof *question + m->path.length + 1);
     struct router *self = arg;
     struct prospect prospect;
 
-    *question = (struct question){ .asked_ms = clock_ms(),
-        .fetch = { m->ticket, .size = m->size, .mtime_ns = m->mtime_ns, .offset = m->offset,
-            .length = m->length } };
+    *question = (struct question){ .fetch = *m, .asked_ms = clock_ms() };
     memcpy(question->path, m->path.at, m->path.length);
     prospect = find_watcher(self, question->path);
     if (prospect.idle) {
@@ -203,10 +203,11 @@ on_serve(void *arg, struct envelope *envelope)
     if (!r || !request_paths(r, m->uri, view_of("")) || !begin_serving(r))
         return;
     if (m->ticket != 0 && m->ticket == r->session->serving.ticket)
-        send_bytes(arg,
-            (struct message_folder_bytes){ m->ticket, m->outcome, m->cause,
-                .reason = { m->reason.at,
-                    m->reason.length < REPORT_TEXT_BYTES ? m->reason.length : 0 } },
+        send_to_reader(arg,
+            (struct message_serve){ .ticket = m->ticket,
+                .outcome = m->outcome,
+                .cause = m->cause,
+                .reason = m->reason.length < REPORT_TEXT_BYTES ? m->reason : view_of("") },
             envelope_body(envelope));
     r->session->serving.ticket = 0;
     question = take_question(arg, r->session);

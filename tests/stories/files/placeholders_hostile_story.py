@@ -136,7 +136,7 @@ def test_a_client_cannot_ask_the_watcher(site):
     until(lambda: "new.jpg" in placeholders(site), "the file is sent")
     found = os.stat(site.path("source/new.jpg"))
     piece = [found.st_size, found.st_mtime_ns, 0, 1000]
-    for request in (["READ_FOLDER", 1, "/default/resources/copy/new.jpg", *piece], ["FETCH", 1, "new.jpg", *piece],
+    for request in (["FETCH", 1, "/default/resources/copy/new.jpg", *piece], ["FETCH", 1, "new.jpg", *piece],
                     ["SERVE", 1, URI, 0, 0, "none", ""]):
         with zmq.Context() as context, context.socket(zmq.DEALER) as client:
             client.linger, client.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
