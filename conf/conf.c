@@ -198,10 +198,15 @@ conf_folder_of(const struct conf *conf, const char *path)
 }
 
 bool
+conf_allows_placeholders(const struct conf *conf)
+{
+    return !conf->cluster.name && strcmp(conf->primary.kind, "local") == 0;
+}
+
+bool
 conf_takes_placeholders(const struct conf *conf, const struct conf_folder *folder)
 {
-    return folder && !folder->has_copy && !conf->cluster.name &&
-        strcmp(conf->primary.kind, "local") == 0;
+    return folder && !folder->has_copy && conf_allows_placeholders(conf);
 }
 
 bool

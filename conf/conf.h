@@ -284,6 +284,8 @@ bool conf_keeps_manifests(const struct conf *);
 bool conf_keeps_holes(const struct conf_backend *primary);
 /* Return the watched folder whose copy has this path, or NULL. */
 const struct conf_folder *conf_folder_of(const struct conf *, const char *path);
+/* Return false for a cluster and for a primary in a bucket, which keep the copy of every folder. */
+bool conf_allows_placeholders(const struct conf *);
 /* Return true if new large files of the folder, which may be NULL, can get placeholders. */
 bool conf_takes_placeholders(const struct conf *, const struct conf_folder *);
 bool backup_has_worker(const struct conf_backend *);

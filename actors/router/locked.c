@@ -264,13 +264,15 @@ verify_before_append(struct request *r)
 static bool
 fails_to_repeat(const struct request *r)
 {
-    uint8_t small[CONTENT_HASH_BYTES];
+    uint8_t hash[CONTENT_HASH_BYTES];
 
     if (!r->change.repeats)
         return false;
-    content_hash_of(body_view(&r->body), small);
-    return memcmp(r->upload.is_staged ? r->commit.hash : small, r->step.file.recorded.hash,
-               sizeof small) != 0;
+    if (r->upload.is_staged)
+        memcpy(hash, r->commit.hash, sizeof hash);
+    else
+        content_hash_of(body_view(&r->body), hash);
+    return memcmp(hash, r->step.file.recorded.hash, sizeof hash) != 0;
 }
 
 static void

@@ -551,9 +551,8 @@ read_plain(struct content c, struct report *report)
         c.scratch = self->spares[--self->spare_count];
     outcome = read_current(&c, report);
     keep_spare(self, &c.scratch);
-    if (outcome != DONE &&
-        !reading->entry.is_placeholder) /* the stored size may be a part of the damage */
-        reading->entry.size = 0;
+    if (outcome != DONE && !reading->entry.is_placeholder)
+        reading->entry.size = 0; /* the stored size may be a part of the damage */
     encrypted_plain_attributes(self, encrypted_owner(self, reading->path, reading->owner),
         reading->attributes);
     return outcome;

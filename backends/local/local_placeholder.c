@@ -56,8 +56,8 @@ local_describe(const struct backend *self, int directory, const char *name,
         entry->holes = 0; /* a copy of the content needs all its space */
     }
     errno = error;
-    return is_placeholder < 0 && !name ? -1
-                                       : 0; /* a read fails, but a bad sector ends no listing */
+    /* A bad sector fails a read, but ends no listing. */
+    return is_placeholder < 0 && !name ? -1 : 0;
 }
 
 enum outcome

@@ -689,8 +689,7 @@ has_outgrown_primary(struct journal *self, const struct watched_folder *folder)
     const uint64_t machine = journal_folder_number(self, MACHINE, folder->path);
 
     return folder->code == HEALTH_FOLDER_FAILING && strstr(folder->trouble, "no space left") &&
-        folder->conf->has_copy &&
-        conf_takes_placeholders(self->conf, &(struct conf_folder){ .has_copy = false }) &&
+        folder->conf->has_copy && conf_allows_placeholders(self->conf) &&
         conf_durable_receivers(self->conf) != 0 &&
         (!folder->conf->is_external || machine == folder_this_machine());
 }

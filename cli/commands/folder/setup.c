@@ -354,8 +354,7 @@ examine(struct revision *revision, struct new_folder *folder)
     need = space_still_needed(folder->contents.need, revision->server.knarr, folder->uri);
     if (!folder->before && !wants_copy && space_is_scarce(conf, need.with_copy))
         folder->has_copy = false;
-    has_placeholders =
-        conf_takes_placeholders(conf, &(struct conf_folder){ .has_copy = folder->has_copy });
+    has_placeholders = !folder->has_copy && conf_allows_placeholders(conf);
     return space_check_need(conf, has_placeholders ? need.without_copy : need.with_copy,
         need.without_copy, wants_copy ? "give --no-copy instead of --copy" : "add --no-copy");
 }

@@ -66,25 +66,19 @@ find_space(const struct conf *conf, struct statvfs *space)
     return is_found;
 }
 
-static bool
-can_do_without_copy(const struct conf *conf)
-{
-    return conf_takes_placeholders(conf, &(struct conf_folder){ .has_copy = false });
-}
-
 bool
 space_is_scarce(const struct conf *conf, uint64_t copy_bytes)
 {
     struct statvfs space;
 
-    return can_do_without_copy(conf) && find_space(conf, &space) && space.f_blocks > 0 &&
+    return conf_allows_placeholders(conf) && find_space(conf, &space) && space.f_blocks > 0 &&
         copy_bytes > MIN(space.f_bavail * space.f_frsize / 2, folder_free_bytes(&space));
 }
 
 enum exit_code
 space_check_no_copy(const struct conf *conf)
 {
-    if (can_do_without_copy(conf))
+    if (conf_allows_placeholders(conf))
         return EXIT_DONE;
     return call_failed("%s always keeps a second copy of a folder",
         conf->cluster.name ? "a cluster" : "a primary in a bucket");
@@ -126,7 +120,7 @@ print_way_to_larger_disk(const struct conf *conf)
 static char *
 print_way_without_copy(const struct conf *conf, bool would_fit, const char *how)
 {
-    if (!can_do_without_copy(conf))
+    if (!conf_allows_placeholders(conf))
         return memory_print("%s", "");
     if (would_fit)
         return memory_print("To do without a copy of its large files, %s. ", how);
