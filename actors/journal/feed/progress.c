@@ -11,6 +11,7 @@
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "backends/place/marker.h"
+#include "backends/request.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -89,6 +90,11 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
         row.is_placeholder || (feed->has_failed_placeholders && feed->failed > 0);
     feed->failed += !catalog_failed_get(self->catalog, self->ids[b], path, &failed);
     report_set(&why, RETRY, m->cause, "%.*s", VIEW(m->reason));
+    if (row.is_placeholder && m->cause == CAUSE_DAMAGED) /* the backup would blame the primary */
+        report_set(&why, RETRY, m->cause,
+            "the watched folder has given other bytes for %s than knarr has recorded, so its "
+            "watcher checks the file",
+            path_excerpt(path).text);
     failed.session = feed->session.number;
     failed.position = m->position;
     failed.size = row.size;
@@ -101,7 +107,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
     if (!is_fault || m->kind != RESULT_ROW)
         return;
     feed->counts.failures++;
-    feed_log_failure(self, b, m->outcome, m->reason);
+    feed_log_failure(self, b, m->outcome, view_of(why.text));
     if (m->cause == CAUSE_DAMAGED && row.kind != REMOVE && row.kind != MKDIR && !row.is_placeholder)
         journal_repair_primary(self, path);
 }

@@ -221,6 +221,7 @@ def test_other_bytes_with_a_new_change_time_are_an_edit(site, name):
     site.knarr("backup", "resume", "b1")
     mirrored(site)
     await_ok(site)
+    assert "verify --repair" not in site.logged(), "a repair of the primary cannot help"
 
 
 @contextlib.contextmanager
