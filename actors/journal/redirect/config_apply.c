@@ -213,20 +213,27 @@ config_apply_awaits_checkpoint(const struct journal *self)
     return self->config_apply_phase == CONFIG_APPLY_REQUESTED || self->config_apply->is_done;
 }
 
+static const char *
+describe_obstacle(enum cause cause)
+{
+    switch (cause) {
+    case CAUSE_NO_SPACE: return "the primary has no space for a new copy of";
+    case CAUSE_NOT_FOUND: return "no watcher can give the primary a real copy of";
+    case CAUSE_NETWORK: return "a backup keeps what it excludes until it can check another copy of";
+    case CAUSE_DAMAGED: return "no backup has an intact copy of";
+    default: return "the server has no permission to read";
+    }
+}
+
 static void
 report_postponed(const struct config_apply *work, struct report *report)
 {
-    const enum cause cause = work->postponed_cause;
-    const char *obstacle = cause == CAUSE_NO_SPACE ? "the primary has no space for a new copy of"
-        : cause == CAUSE_NOT_FOUND ? "no watcher can give the primary a real copy of"
-        : cause == CAUSE_DAMAGED   ? "no backup has an intact copy of"
-                                   : "the server has no permission to read";
     char uri[URI_BYTES_MAX + 1];
 
-    report_set(report, REFUSED, cause,
+    report_set(report, REFUSED, work->postponed_cause,
         "%" PRIu64 " files and copies were moved to follow the rules, but %s %" PRIu64
         " files, such as %s",
-        work->moved, obstacle, work->postponed,
+        work->moved, describe_obstacle(work->postponed_cause), work->postponed,
         path_to_uri(view_of(work->postponed_last), uri) ? uri : work->postponed_last);
 }
 
@@ -643,6 +650,36 @@ check_page(struct journal *self)
         work->after[0] = '\0';
 }
 
+struct kept_search {
+    struct journal *journal;
+    unsigned backup;
+};
+
+static bool
+postpone_if_kept(void *context, const struct catalog_failed *failed)
+{
+    const struct kept_search *search = context;
+    struct journal *self = search->journal;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    if (catalog_row_get(self->catalog, strcpy(path, failed->path), &row) && row.is_placeholder &&
+        !feed_needs_real_copy(self, &row) && feed_excludes(self, search->backup, &row))
+        postpone(self->config_apply, path, CAUSE_NETWORK);
+    return true;
+}
+
+/* Count the excluded copies that stay, because no other backup has shown that it has the file. */
+static void
+postpone_kept_copies(struct journal *self)
+{
+    for (struct kept_search search = { self, 0 }; search.backup < self->backup_count;
+         search.backup++)
+        if (feed_of(self, search.backup)->has_failed_placeholders)
+            catalog_failed_each(self->catalog, self->ids[search.backup], "/", postpone_if_kept,
+                &search);
+}
+
 /* End a pass. After a clean one, only the last checkpoint remains. Otherwise schedule another. */
 static void
 end_pass(struct journal *self)
@@ -650,6 +687,7 @@ end_pass(struct journal *self)
     struct config_apply *work = self->config_apply;
 
     if (work->is_clean && !stray_files_may_exist(self)) {
+        postpone_kept_copies(self);
         work->is_done = true;
         journal_touch(self);
         return;

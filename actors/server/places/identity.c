@@ -613,7 +613,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
     if (outcome != DONE)
         return outcome;
     if (!place.marker.id[0] && !self->is_forced && !self->awaits_mark &&
-        resolved_path_shares_disk(&conf->primary.resolved, &backend->resolved)) {
+        strcmp(backend->kind, "local") == 0) {
         self->awaits_mark = true;
         return DONE;
     }
@@ -671,6 +671,27 @@ check_move_to_primary_disk(const struct acceptance *self, const struct conf *con
         backup->place, backup->name, backup->name);
 }
 
+/* Write the marker of an unmarked directory, unless the catalog speaks against it. */
+static enum outcome
+mark_if_safe(struct acceptance *self, const struct conf *conf, const struct known_places *places,
+    struct catalog *catalog, struct report *report)
+{
+    const struct conf_backend *backup = conf_find_backup(conf, self->name);
+    const bool shares_disk = resolved_path_shares_disk(&conf->primary.resolved, &backup->resolved);
+    struct catalog_backup row;
+
+    if (shares_disk && check_move_to_primary_disk(self, conf, catalog, report) != DONE)
+        return REFUSED;
+    if (catalog_backup_find(catalog, self->name, &row) &&
+        check_sole_copies(self, conf, catalog, &row, "", report) != DONE)
+        return REFUSED;
+    if (acceptance_mark(self, conf, places, report) != DONE)
+        return REFUSED;
+    if (shares_disk)
+        journal_note_shared_disk(catalog, self->place_id, true);
+    return DONE;
+}
+
 /*
  * Record the place, and mark the backup as retired. A start or a reload then finds the backup in
  * the configuration, uses the backup again, and compares all files.
@@ -683,13 +704,8 @@ acceptance_commit(struct acceptance *self, const struct conf *conf,
     const bool is_known = catalog_backup_find(catalog, self->name, &row);
     enum outcome outcome;
 
-    if (self->awaits_mark &&
-        (check_move_to_primary_disk(self, conf, catalog, report) != DONE ||
-            (is_known && check_sole_copies(self, conf, catalog, &row, "", report) != DONE) ||
-            acceptance_mark(self, conf, places, report) != DONE))
+    if (self->awaits_mark && mark_if_safe(self, conf, places, catalog, report) != DONE)
         return REFUSED;
-    if (self->awaits_mark)
-        journal_note_shared_disk(catalog, self->place_id, true);
     journal_note_may_have_missing(catalog, self->name, false);
     outcome = journal_note_accepted(catalog, self->place_id, report);
     if (outcome != DONE)

@@ -80,8 +80,9 @@ enum outcome identity_rename(const struct conf *, const char *directory, const c
  *     acceptance_mark     writes the marker at the place
  *     acceptance_commit   updates and commits the catalog
  *
- * An unmarked directory on the primary's disk may be the mount point of a disk that is not mounted.
- * Only the catalog can tell, so there the second step writes the marker, unless it refuses.
+ * An unmarked directory may be the mount point of a disk that is not mounted, and that disk may have the
+ * only copy of a file. Only the catalog can tell, so there the second step writes the marker, unless it
+ * refuses.
  */
 struct acceptance {
     char name[MARKER_NAME_BYTES];

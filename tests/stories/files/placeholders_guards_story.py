@@ -1,12 +1,13 @@
 """A folder without a second copy: no backup gives up a file for a placeholder, and an absent folder is no backup's fault."""
 
+import datetime
 import io
 import os
 import zipfile
 
 import pytest
 
-from support import ROOT, content_of, encryption, gateway, has, ovpack, s3_api, same, tree, until
+from support import ROOT, TIMEOUT_SECONDS, content_of, encryption, gateway, has, ovpack, s3_api, same, tree, until
 from support.buckets import objects, store
 from support.damage import rot
 from support.folders import folder, keeping, rename
@@ -76,6 +77,24 @@ def test_files_wait_for_an_absent_folder_and_only_the_folder_is_blamed(site):
 
 
 @pytest.mark.slow
+def test_a_file_that_waits_for_an_absent_folder_delays_no_other_path(site):
+    other = "viking://resources/other"
+    begin(site, away_days=3)
+    site.knarr("backup", "pause", "b1")
+    add(site, {"new.jpg": photo(3)})
+    unplug(site)
+    site.knarr("backup", "resume", "b1")
+    site.write(other, "first")
+    site.knarr("wait", other)
+    between = datetime.datetime.now().astimezone().isoformat()
+    site.write(other, "second")
+    site.knarr("wait", other)
+    same(site.knarr("read", other, "--at", between), "first")
+    site.knarr("restore", other, "--at", between, "--overwrite")
+    has(site.knarr("drill"), "pending (1)", "new.jpg")
+
+
+@pytest.mark.slow
 def test_a_later_backup_is_filled_from_another_one_while_the_folder_is_away(site):
     begin(site, away_days=3)
     unplug(site)
@@ -132,6 +151,28 @@ def test_an_exclude_drops_a_copy_if_another_backup_has_a_good_one(site, is_damag
 
 
 @pytest.mark.slow
+def test_config_apply_says_that_an_excluded_copy_stays_if_the_other_backup_leaves(site):
+    begin(site, keeping(site), steered(site, "b2"))
+    site.knarr("backup", "pause", "b1")
+    reconfigure(site, {**keeping(site), "excludes": RAW}, steered(site, "b2"))
+    applying = site.start_client("config", "apply", "--wait")
+    until(lambda: site.status()["pending"] > 0, "the work has begun")
+    site.write("viking://resources/earlier", "lets the other backup save its position")
+    site.knarr("wait", "--on", "b2")
+    site.steer("b2.control", "all down")
+    site.write("viking://resources/later", "text")
+    until(lambda: site.status("b2")["state"] == "down", "the other backup has left")
+    site.knarr("backup", "resume", "b1")
+    has(applying.communicate(timeout=TIMEOUT_SECONDS)[1].decode(), "keeps what it excludes", "b.raw")
+    same(applying.returncode, 1)
+    same(content_of(on(site, "b1", "b.raw")), FILES["b.raw"])
+    site.steer("b2.control", "")
+    site.in_sync()
+    site.knarr("config", "apply", "--wait")
+    assert not os.path.exists(on(site, "b1", "b.raw"))
+
+
+@pytest.mark.slow
 def test_a_new_redirect_takes_the_real_file(site):
     begin(site, keeping(site), keeping(site, "b2"))
     reconfigure(site, keeping(site), keeping(site, "b2"), agfs={"redirects": [{**RAW[0], "target": ["b2"]}]})
@@ -178,6 +219,7 @@ def test_a_new_disk_is_accepted_only_while_the_folder_has_the_files(site):
     site.start()
     unplug(site)
     has(site.refused("backup", "accept", "b1"), "only copy of 2 files", "--yes")
+    same(os.listdir(site.path("b1")), [])
     plug(site)
     until(lambda: problems(site) == ["backup_down"], "the folder is compared")
     site.knarr("backup", "accept", "b1")
