@@ -78,6 +78,14 @@ on_stop(int number)
     alarm(STOP_S);
 }
 
+/* The next start compares the folder anyway. A death by the signal would leave a failed unit. */
+static void
+on_overdue_stop(int number)
+{
+    (void) number;
+    _exit(EXIT_DONE);
+}
+
 static struct knarr *
 connect_again(struct report *report)
 {
@@ -117,6 +125,7 @@ watch(struct call *call, const char *uri, struct local_settings *local)
     if (!call_connect(call))
         return call->status;
     args.knarr = call->knarr;
+    signal(SIGALRM, on_overdue_stop);
     signal(SIGINT, on_stop);
     signal(SIGTERM, on_stop);
     return watch_run(&args) ? EXIT_DONE : EXIT_FAILED;

@@ -285,6 +285,19 @@ def test_a_user_runs_the_only_watcher_of_an_external_folder(site):
 
 
 @pytest.mark.slow
+def test_a_watcher_stops_with_success_although_its_server_does_not_answer(site):
+    make(site, {"a": b"a"})
+    serve(site, keeping(site), knarr=folder(site, external=True))
+    watcher = start_watcher(site)
+    site.in_sync()
+    site.servers[-1].send_signal(signal.SIGSTOP)
+    watcher.terminate()
+    status = watcher.wait()
+    site.servers[-1].send_signal(signal.SIGCONT)
+    assert status == 0, "systemd would show the unit as failed"
+
+
+@pytest.mark.slow
 def test_a_recovery_says_that_a_watcher_has_lagged(site):
     def lag():
         return manifest.records_of(manifest.segment_files(site.path("b1"))[-1])[0][25:26]  # folder_ns
