@@ -55,20 +55,6 @@ copy_file(struct copying *self, const struct knarr_entry *entry, const char *to,
     receipt_print(to, result, self->source.is_directory);
 }
 
-/*
- * Return true if the URI is at or below `outer_uri`.  Compare paths, because a file has several
- * URIs.  The server refuses an invalid URI later.
- */
-static bool
-is_within(const char *uri, const char *outer_uri)
-{
-    char path[PATH_BYTES_MAX + 1], outer[PATH_BYTES_MAX + 1];
-    struct report report;
-
-    return call_path(uri, path, &report) == DONE && call_path(outer_uri, outer, &report) == DONE &&
-        (strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer)));
-}
-
 /* Copy a file, or create a directory.  False: the server is gone. */
 static bool
 copy_entry(void *context, const struct knarr_entry *entry)
@@ -82,7 +68,7 @@ copy_entry(void *context, const struct knarr_entry *entry)
     bool merges_directories, has_failed;
 
     free(joined);
-    if (is_within(to, self->source.uri)) { /* d/s into d: d/s/s/x would replace d/s/x */
+    if (call_uri_is_within(to, self->source.uri)) { /* d/s into d: d/s/s/x would replace d/s/x */
         self->code = call_failed("%s is not copied: %s belongs to the source", entry->uri, to);
         free(to);
         return true;
@@ -117,12 +103,12 @@ copy_source(struct copying *self, struct call *call)
     if (source->is_directory && !options.recursive)
         return call_failed("%s is a directory; copy it with -r",
             watched_path_name(source->uri).text);
-    if (is_within(self->target, source->uri))
+    if (call_uri_is_within(self->target, source->uri))
         return call_failed("%s cannot be copied to or into itself", source->uri);
     if (several_lacks_bucket(call, self->target))
         return several_refuse_bucket(self->target);
     if (strcmp(local_name(self->target), "~") == 0 && (goes_into || options.has_several) &&
-        is_within("viking://~", self->target))
+        call_uri_is_within("viking://~", self->target))
         return call_failed("%s is not copied: %s is your own directory", source->uri, self->target);
     copy_entry(self, source);
     if (!source->is_directory || self->code != EXIT_DONE)

@@ -39,16 +39,6 @@ take_top(void *context, const struct knarr_entry *top)
     return true;
 }
 
-static bool
-is_within(const char *uri, const char *outer_uri)
-{
-    char path[PATH_BYTES_MAX + 1], outer[PATH_BYTES_MAX + 1];
-    struct report report;
-
-    return call_path(uri, path, &report) == DONE && call_path(outer_uri, outer, &report) == DONE &&
-        (strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer)));
-}
-
 /* A key that may not read the folder's top can still read the entry. The owner is then unknown. */
 static struct subject
 find_folder(struct knarr *knarr, const char *uri)
@@ -58,7 +48,7 @@ find_folder(struct knarr *knarr, const char *uri)
     struct knarr_result result;
 
     folders_ask(knarr, uri, FOLDER_LIST, &folders, &result);
-    subject.is_in_folder = folders.count == 1 && is_within(uri, folders.at->uri);
+    subject.is_in_folder = folders.count == 1 && call_uri_is_within(uri, folders.at->uri);
     if (subject.is_in_folder) {
         knarr_result_clear(&result);
         describe(knarr, folders.at->uri, take_top, &subject, &result);

@@ -174,6 +174,16 @@ call_path_or_empty(const char *uri, char path[PATH_BYTES_MAX + 1])
         path[0] = '\0';
 }
 
+bool
+call_uri_is_within(const char *uri, const char *outer_uri)
+{
+    char path[PATH_BYTES_MAX + 1], outer[PATH_BYTES_MAX + 1];
+    struct report report;
+
+    return call_path(uri, path, &report) == DONE && call_path(outer_uri, outer, &report) == DONE &&
+        (strcmp(path, outer) == 0 || path_is_under(view_of(path), view_of(outer)));
+}
+
 struct conf *
 call_conf(bool prints_problems)
 {

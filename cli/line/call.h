@@ -89,6 +89,8 @@ struct conf *call_conf(bool prints_problems);
 /* Write the path of a URI in the places, for the account and the user of the options. */
 enum outcome call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *);
 void call_path_or_empty(const char *uri, char path[PATH_BYTES_MAX + 1]); /* the URI may be NULL */
+/* Return true if the URI is at or below `outer_uri`, and both are valid. A file has several URIs. */
+bool call_uri_is_within(const char *uri, const char *outer_uri);
 
 /* Copy the entry to `into`, a struct knarr_entry.  Both are callbacks of type knarr_found. */
 bool call_copy_entry(void *into, const struct knarr_entry *);         /* without the texts */
