@@ -258,6 +258,10 @@ def test_a_replay_under_a_new_rule_redirects_a_file_whose_attributes_were_replac
     """The second record gives the file a new time, by which the journal must recognize it."""
     site.configure([backup("b", site.path("b"))], knarr={"checkpoint_interval_ms": 600000})
     site.start()
+    site.in_sync()
+    site.stop()  # a new backup causes a checkpoint, which must not come between the records
+    site.start()
+    site.in_sync()
     write(site, "a.zip", LARGE, "etag: first\n")
     assert replace(site, "a.zip", attributes_for("a")) == "none"
     site.stop(signal.SIGKILL)
