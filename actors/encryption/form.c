@@ -158,6 +158,16 @@ form_hash(const struct form *self, const char *path, struct fingerprint *version
             path, version->hash);
 }
 
+bool
+form_nth_keyed_hash(struct keys *keys, unsigned n, const char *path,
+    const uint8_t plain[CONTENT_HASH_BYTES], uint8_t keyed[CONTENT_HASH_BYTES])
+{
+    if (!keys || n / 2 >= keys_count(keys))
+        return false;
+    key_hash(keys, n / 2, n % 2, path, memcpy(keyed, plain, CONTENT_HASH_BYTES));
+    return true;
+}
+
 /* Return the root key with which the plain hash has this keyed hash; or ROOTS_MAX. */
 static unsigned
 find_root(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
@@ -165,11 +175,9 @@ find_root(struct keys *keys, const char *path, const uint8_t plain[CONTENT_HASH_
 {
     uint8_t keyed[CONTENT_HASH_BYTES];
 
-    for (unsigned i = 0; keys && i < 2 * keys_count(keys); i++) {
-        key_hash(keys, i / 2, i % 2, path, memcpy(keyed, plain, sizeof keyed));
+    for (unsigned n = 0; form_nth_keyed_hash(keys, n, path, plain, keyed); n++)
         if (view_equal(content_hash_view(keyed), recorded))
-            return i / 2;
-    }
+            return n / 2;
     return ROOTS_MAX;
 }
 

@@ -51,6 +51,9 @@ bool form_content(const struct form *, const char *path, const struct body *, bo
 
 /* Replace the SHA-256 of the content by the hash for the backup. An unknown hash stays unknown. */
 void form_hash(const struct form *, const char *path, struct fingerprint *);
+/* Make the keyed hashes of all root keys and layouts, for `n` from 0 on. False: there are no more. */
+bool form_nth_keyed_hash(struct keys *, unsigned n, const char *path,
+    const uint8_t plain[CONTENT_HASH_BYTES], uint8_t keyed[CONTENT_HASH_BYTES]);
 /*
  * Turn a keyed hash back into the SHA-256. Only the row's MAC can show that the current root key
  * made the hash, so check that first. False: only the content can tell its SHA-256.

@@ -38,6 +38,7 @@ struct backup_read {
 struct backup_handle {
     struct proxy_route route;
     struct form form;
+    bool allows_other; /* plain copies in an encrypted place, or the other way round */
     const struct backend_kind *kind;
     struct backend *backend;
     bool is_bucket; /* false for a worker, whatever its place is */
@@ -140,6 +141,31 @@ reads_from(struct backup_handle *self, struct fiber *fiber, const struct backup_
 }
 
 /*
+ * A prior is named after its hash in the form that it was written in, so we try each form that the
+ * place may have. With only the present one:
+ *
+ *     1. While the backup is away, a client renames /a to /b, and the operator rotates the key.
+ *     2. The backup returns. The row of /b has another hash than its copy, so /a becomes a prior.
+ *     3. It asks us for /b, of which the primary has only a placeholder. Nobody finds the content.
+ *
+ * Test: the_key_commands_lose_no_renamed_file, in placeholders_content_story.py.
+ */
+static bool
+reads_from_prior(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
+    struct reading *reading)
+{
+    struct keys *keys = self->form.encrypts || self->allows_other ? self->form.keys : NULL;
+    uint8_t keyed[CONTENT_HASH_BYTES];
+    char prior[PRIOR_PATH_BYTES];
+
+    for (unsigned n = 0; form_nth_keyed_hash(keys, n, read->path, read->wanted.hash, keyed); n++)
+        if (reads_from(self, fiber, read, reading, prior_path(keyed, prior)))
+            return true;
+    return (!self->form.encrypts || self->allows_other) &&
+        reads_from(self, fiber, read, reading, prior_path(read->wanted.hash, prior));
+}
+
+/*
  * Read from the path, from the other paths, or from a prior. At the end we try the path again,
  * because the backup may just have renamed its copy. If no path has a right copy, the report is
  * about the first attempt.
@@ -150,8 +176,6 @@ read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct back
 {
     const struct view paths = body_view(&read->other_paths);
     const enum outcome outcome = read_copy(self, fiber, read, reading, report);
-    struct fingerprint version = read->wanted;
-    char prior[PRIOR_PATH_BYTES];
 
     if (read->content_id && outcome == REFUSED &&
         (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
@@ -161,8 +185,7 @@ read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct back
     for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1)
         if (reads_from(self, fiber, read, reading, paths.at + at))
             return DONE;
-    form_hash(&self->form, read->path, &version);
-    if (reads_from(self, fiber, read, reading, prior_path(version.hash, prior)))
+    if (reads_from_prior(self, fiber, read, reading))
         return DONE;
     return !read->content_id && reads_from(self, fiber, read, reading, read->path) ? DONE : outcome;
 }
@@ -321,6 +344,7 @@ handle_new(struct verifier *verifier, unsigned b)
     self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->form = form; /* the handle holds the keys */
+    self->allows_other = args.encrypted.allows_other;
     self->is_bucket = backup->bucket != NULL;
     self->verified.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
     self->route.is_far = !self->verified.is_near;

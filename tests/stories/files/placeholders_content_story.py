@@ -54,7 +54,7 @@ def test_the_key_commands_convert_the_placeholders_and_the_copies(site):
 def test_the_key_commands_lose_nothing_while_the_folder_is_away(site, command):
     begin(site, command == "rotate")
     os.rename(site.path("source"), site.path("away"))
-    site.run("key", command, "--timeout", "3")
+    site.knarr("key", command)
     with stopped(site):
         for key in glob.glob(site.path("keys/*.retired")):
             os.unlink(key)
@@ -63,6 +63,19 @@ def test_the_key_commands_lose_nothing_while_the_folder_is_away(site, command):
     os.rename(site.path("away"), site.path("source"))
     site.knarr("config", "apply")
     is_intact(site)
+
+
+@pytest.mark.parametrize("command", ("rotate", pytest.param("encrypt", marks=pytest.mark.slow)))
+def test_the_key_commands_lose_no_renamed_file(site, command):
+    begin(site, command == "rotate")
+    site.knarr("folder", "remove", "source")
+    site.knarr("backup", "pause", "b1")
+    for old, new in ("2023/a.jpg", "swap"), ("film.mp4", "2023/a.jpg"), ("swap", "film.mp4"), ("2023", "old"):
+        site.knarr("mv", URI + "/" + old, URI + "/" + new)
+    done = site.run("key", command)
+    has(done.stdout.decode(), "b1: not finished")
+    site.knarr("backup", "resume", "b1")
+    is_intact(site, {"old/a.jpg": PHOTOS["film.mp4"], "old/b.jpg": PHOTOS["2023/b.jpg"], "film.mp4": PHOTOS["2023/a.jpg"]})
 
 
 @pytest.mark.parametrize("encrypts", (False, True))
