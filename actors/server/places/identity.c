@@ -255,27 +255,28 @@ has_other_source(const struct sole_copies *sole, const struct catalog_row *row, 
     const struct conf_folder *folder = conf_folder_of(sole->next, row->path);
 
     for (size_t b = 0; b < sole->conf->backup_count; b++)
-        if (((backups & sole->staying) >> b & 1) &&
-            journal_has_applied(sole->catalog, &sole->progress[b], row))
+        if ((backups >> b & 1) && journal_has_applied(sole->catalog, &sole->progress[b], row))
             return true;
     return folder && (sole->intact_folders >> (folder - sole->next->folders) & 1);
 }
 
 /*
- * The backup may have a file even if it lacks the row, for example under a former name. If the rules
- * send a file nowhere, any backup may have kept its copy.
+ * The backup may have a file even if it lacks the row, for example under a former name. It also keeps
+ * the copy of a file that it has begun to exclude, until one of the file's own backups has it.
  */
 static bool
 count_sole_placeholder(void *context, const struct catalog_row *row)
 {
     struct sole_copies *sole = context;
     const ptrdiff_t own = conf_find_backup(sole->conf, sole->name) - sole->conf->backups;
-    const uint64_t backups =
-        row->is_placeholder ? rules_backups(sole->conf, row->path, row->size) : 0;
+    uint64_t backups;
 
-    if (!row->is_placeholder || sole->progress[own].is_unused ||
-        (backups != 0 && !(backups >> own & 1)) ||
-        has_other_source(sole, row, backups & ~(UINT64_C(1) << own)))
+    if (!row->is_placeholder || sole->progress[own].is_unused)
+        return true;
+    backups = rules_backups(sole->conf, row->path, row->size);
+    if (backups >> own & 1)
+        backups &= sole->staying & ~(UINT64_C(1) << own);
+    if (has_other_source(sole, row, backups))
         return true;
     sole->placeholders++;
     if (sole->count++ == sole->listed)

@@ -211,6 +211,19 @@ def test_the_last_backup_goes_only_while_the_folder_has_its_files(site):
     expect(site, "folder_only_copy", URI, "2 large files are")
 
 
+def test_a_backup_that_has_begun_to_exclude_a_file_may_still_be_its_last_one(site):
+    begin(site, keeping(site), {**keeping(site, "b2"), "excludes": RAW})
+    site.knarr("folder", "remove", "source")
+    site.knarr("backup", "pause", "b2")
+    site.configure([{**keeping(site), "excludes": RAW}, keeping(site, "b2")])
+    site.knarr("config", "reload")
+    has(site.refused("backup", "remove", "b1"), "loses 2 files", "b.raw")
+    site.knarr("backup", "resume", "b2")
+    site.in_sync()
+    site.knarr("backup", "remove", "b1")
+    same(site.run("read", URI + "/b.raw").stdout, FILES["b.raw"])
+
+
 def test_a_new_disk_is_accepted_only_while_the_folder_has_the_files(site):
     begin(site)
     site.stop()
