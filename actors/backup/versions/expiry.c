@@ -284,6 +284,31 @@ is_unfinished(struct backup *self, const char *path)
 }
 
 /*
+ * The recovery points pass a row that can never succeed (item_is_lacking()). Without this function:
+ *
+ *     1. An edit of /a is lost before we have read it. Our copy of /a stays at its path.
+ *     2. A point passes the edit, and the old row of /a expires, or is pruned.
+ *     3. A restore finds no version of /a. The user gives the edit up, and we remove the last copy.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: the_version_before_a_lost_edit_is_not_pruned_and_does_not_expire, in
+ * placeholders_loss_story.py.
+ */
+bool
+expiry_was_never_replaced(struct manifest *manifest, const struct message_item *old)
+{
+    char *path = view_dup(old->origin);
+    struct item item = { .path = NULL };
+    const bool is_at_path = manifest_get(manifest, path, &item) && item.row.kind == PUT &&
+        item.row.state != ITEM_APPLIED && !item.row.excluded && item.copy.seq == old->seq &&
+        copy_has(&item.copy, old->hash);
+
+    item_fini(&item);
+    free(path);
+    return is_at_path;
+}
+
+/*
  * Return true if the old row's content may lie under a later name, whose path is unfinished. The
  * row must then stay as well:
  *
@@ -343,6 +368,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
     bool may_change = false;
     uint64_t until_ns;
 
+    if (facts.is_passed && expiry_was_never_replaced(manifest, &old->row))
+        return r->now_ns + HOUR_NS;
     if (own != CONTENT_MISSING && alarms_need_row(bytes_view(&self->prune.alarms), &old->row))
         return r->now_ns + HOUR_NS;
     if (own != CONTENT_MISSING) {

@@ -164,7 +164,8 @@ forget_before(struct job *job, const char *directory, const struct history_point
     while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
             const bool has_ended = row->end_arrival > 0 && row->end_arrival <= first->arrival &&
-                prune_covers(&job->backup->prune.running->scope, row);
+                prune_covers(&job->backup->prune.running->scope, row) &&
+                !expiry_was_never_replaced(manifest, row);
 
             if (row->kind == NO_ROW ? row->arrival < first->arrival : has_ended) {
                 expiry_note_removal(job->backup, &pages.item);

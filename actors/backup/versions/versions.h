@@ -175,6 +175,8 @@ bool expiry_free_content(struct job *, const struct item *prior, bool is_last_re
 /* Call before a prior's item goes. Gives the recovery point up if it may need the content. */
 void expiry_give_up_content(struct backup *, const struct item *prior);
 bool expiry_is_needed_by_row(struct manifest *, const struct item *prior);
+/* True if the old row's copy is still at its path, because the next version has not arrived. */
+bool expiry_was_never_replaced(struct manifest *, const struct message_item *old);
 /* Drop the rows of missing content, if a full place may have thinned or expired them. */
 void expiry_finish_thinning(struct backup *, const struct item *prior);
 void expiry_finish_zero_retention(struct backup *); /* call before the retention rises from zero */

@@ -356,6 +356,25 @@ def test_a_lost_file_delays_no_recovery_point(site, turns_up, encrypts):
     has(say(site, "recover", code=1), "missing (1)", "older (1)")
 
 
+@pytest.mark.parametrize("keep_days, encrypts", [(30, True), pytest.param(0, False, marks=pytest.mark.slow)])
+def test_the_version_before_a_lost_edit_is_not_pruned_and_does_not_expire(site, keep_days, encrypts):
+    album = {"album/%d.jpg" % number: photo(number, 70_000) for number in range(30)}
+    begin_machine(site, {**album, "note": b"small"}, {**keeping(site), "keep_days": keep_days}, encrypts=encrypts)
+    edit_unseen(site, {"album/1.jpg": photo(40, 70_001)})
+    with stopped(site):
+        remove(site, "album")
+    await_finding(site, "folder accept")
+    site.knarr("backup", "resume", "b1")
+    for name in "later", "latest":  # the versions are reviewed after the first of these points
+        site.write("viking://resources/" + name, "text")
+        seq = site.entries("viking://resources/" + name)[0]["latest_seq"]
+        until(lambda: manifest.head_of(site.path("b1"))["recovery_seq"] >= seq, "a recovery point has passed the lost edit")
+    if keep_days > 0:
+        site.knarr("backup", "prune", "b1", "--versions-before", now(), "--yes")
+    has(say(site, "restore", site.path("source"), code=1), "album/1.jpg is the version of")
+    same(content_of(site.path("source/album/1.jpg")) == album["album/1.jpg"], True)
+
+
 def test_a_file_waits_for_the_backup_that_has_it(site):
     make(site, PHOTOS)
     serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site, copy=False))
