@@ -1,5 +1,6 @@
 """A folder without a second copy: no backup gives up a file for a placeholder, and an absent folder is no backup's fault."""
 
+import contextlib
 import datetime
 import io
 import os
@@ -10,7 +11,7 @@ import pytest
 from support import ROOT, TIMEOUT_SECONDS, content_of, encryption, gateway, has, ovpack, s3_api, same, tree, until
 from support.buckets import objects, store
 from support.damage import rot
-from support.folders import folder, keeping, rename
+from support.folders import await_finding, folder, keeping, remove, rename, stopped
 from support.health import codes, ends_ok, expect, follow, problems
 from support.placeholders import photo, placeholders
 from support.site import flaky
@@ -173,6 +174,16 @@ def test_config_apply_says_that_an_excluded_copy_stays_if_the_other_backup_leave
 
 
 @pytest.mark.slow
+def test_two_backups_that_exclude_a_file_do_not_count_on_each_other(site):
+    begin(site, keeping(site), keeping(site, "b2"))
+    unplug(site)
+    reconfigure(site, *({**keeping(site, name), "excludes": RAW} for name in ("b1", "b2")))
+    has(site.refused("config", "apply", "--wait"), "real copy", "b.raw")
+    for name in "b1", "b2":
+        same(content_of(on(site, name, "b.raw")), FILES["b.raw"])
+
+
+@pytest.mark.slow
 def test_a_new_redirect_takes_the_real_file(site):
     begin(site, keeping(site), keeping(site, "b2"))
     reconfigure(site, keeping(site), keeping(site, "b2"), agfs={"redirects": [{**RAW[0], "target": ["b2"]}]})
@@ -209,6 +220,17 @@ def test_the_last_backup_goes_only_while_the_folder_has_its_files(site):
     ends_ok(site)
     site.knarr("backup", "remove", "b1")
     expect(site, "folder_only_copy", URI, "2 large files are")
+
+
+@pytest.mark.parametrize("is_watched", [False, pytest.param(True, marks=pytest.mark.slow)])
+def test_the_last_backup_stays_while_removals_are_held_or_an_alarm_is_raised(site, is_watched):
+    """After removals that the watcher has seen, the undo needs the backup's versions."""
+    make(site, {"album/%d.jpg" % number: photo(number, 70_000) for number in range(30)})
+    begin(site)
+    with contextlib.nullcontext() if is_watched else stopped(site):
+        remove(site, "album")
+    await_finding(site, "knarr restore", "knarr folder accept")
+    has(site.refused("backup", "remove", "b1", "--force"), "that the primary does not store")
 
 
 def test_a_backup_that_has_begun_to_exclude_a_file_may_still_be_its_last_one(site):
