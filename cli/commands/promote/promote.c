@@ -53,12 +53,12 @@ check_names(const struct promote *self, struct report *report)
     if (conf_check_promotion(self->conf, self->name, self->old_name != NULL, promote_left_out(self),
             report) != DONE)
         return REFUSED;
-    if (self->lacking_bytes > 0) /* as after a loss, one backup fewer remains */
-        return conf_check_promotion(self->conf, self->name, false, 0, report);
     if (is_taken)
         return report_set(report, REFUSED, CAUSE_ALREADY_EXISTS,
             "there is a backup '%s' already. Give the old primary another name with --old-name",
             self->old_name);
+    if (self->lacking_bytes > 0) /* as after a loss, one backup fewer remains */
+        return conf_check_promotion(self->conf, self->name, false, 0, report);
     return DONE;
 }
 

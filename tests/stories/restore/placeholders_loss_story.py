@@ -241,6 +241,7 @@ def test_an_old_primary_that_is_too_small_does_not_become_a_backup(site):
         serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site, copy=False))
         site.in_sync()
         has(say(site, "promote", "b1", code=1), "does not become a backup")
+        has(say(site, "promote", "b1", "--old-name", "b2", "--yes", code=1), "there is a backup 'b2' already")
         has(say(site, "promote", "b1", "--yes"), "too small for a backup")
         same([item["name"] for item in json.loads(site.knarr("status", "--json"))["backups"]], ["b2"])
         with stopped(site):
