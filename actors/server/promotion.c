@@ -30,7 +30,7 @@ enum {
     CATCH_UP_MS = 10000,
     SETTINGS_MS = 5000, /* for the command to change ov.conf */
     POLL_MS = 5,
-    RECORD_BYTES = 4 * PATH_BYTES_MAX,
+    RECORD_BYTES = 5 * PATH_BYTES_MAX,
 };
 
 /* ---- the record: the command, and a line for each field of struct promotion ------------------ */
@@ -39,8 +39,9 @@ enum outcome
 promotion_record(const struct workspace *workspace, const struct promotion *self,
     const char *options, struct report *report)
 {
-    char *text = memory_print(PROMOTING "%s%s --yes\n%s\n%s\n%s\n", shell_word(self->backup).text,
-        options, self->backup, self->old_name, self->place);
+    char *text =
+        memory_print(PROMOTING "%s%s --yes\n%s\n%s\n%s\n%s\n", shell_word(self->backup).text,
+            options, self->backup, self->old_name, self->place, self->old_place);
     const enum outcome outcome = workspace_set_recovering(workspace, text, report);
 
     free(text);
@@ -68,6 +69,8 @@ read_record(const struct conf *conf, const char *name, struct promotion *self)
         take_line(&rest, self->backup, sizeof self->backup) &&
         take_line(&rest, self->old_name, sizeof self->old_name) &&
         take_line(&rest, self->place, sizeof self->place);
+    if (is_valid)
+        take_line(&rest, self->old_place, sizeof self->old_place);
     if (is_valid && url_has_login(self->place)) /* as 1.0 wrote it */
         url_drop_login(self->place);
     return is_valid;
@@ -225,23 +228,39 @@ promotion_try_marker(const struct conf *conf, const struct conf_backend *backend
 }
 
 static enum outcome
-fence(struct swap *self, struct report *report)
+fence(struct swap *self, const struct conf_backend *old, struct report *report)
 {
     struct marker wanted = self->place.marker;
     struct place place;
-    enum outcome outcome = inspect(self->conf, self->old, &place, report);
+    enum outcome outcome = inspect(self->conf, old, &place, report);
 
     if (outcome == DONE && strcmp(place.marker.id, self->known.id) != 0)
-        outcome = report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is not the old primary",
-            self->old->place);
+        outcome =
+            report_set(report, REFUSED, CAUSE_CONFIG, "%.200s is not the old primary", old->place);
     if (outcome != DONE)
         return outcome;
     memcpy(wanted.id, self->known.id, sizeof wanted.id);
-    snprintf(wanted.name, sizeof wanted.name, "%s", self->old->name);
+    snprintf(wanted.name, sizeof wanted.name, "%s", old->name);
     wanted.has_escaped = false;
     wanted.seq = self->known.last_seq;
     wanted.demoted_seq = self->known.last_seq + 1;
-    return place_mark_timed(self->conf, self->old, &wanted, &place, report);
+    return place_mark_timed(self->conf, old, &wanted, &place, report);
+}
+
+/*
+ * Fence an old primary that ov.conf no longer names. It has placeholders, so it is a directory.
+ * Test: an_old_primary_that_is_left_out_is_never_taken_for_the_primary, in placeholders_loss_story.py.
+ */
+static enum outcome
+fence_left_out(struct swap *self, struct promotion promotion, struct report *report)
+{
+    char kind[] = "local";
+    const struct conf_backend old = { .name = promotion.old_name,
+        .kind = kind,
+        .place = promotion.old_place,
+        .is_encrypted = self->conf->encrypts };
+
+    return fence(self, &old, report);
 }
 
 static enum outcome
@@ -290,7 +309,9 @@ swap_roles(const struct conf *conf, struct workspace *workspace, const struct pr
         outcome = report_set(report, REFUSED, CAUSE_CONFIG,
             "%.200s is not the backup that was being promoted", conf->primary.place);
     if (outcome == DONE && strcmp(self.known.id, self.place.marker.id) != 0) {
-        outcome = is_old_lost || !self.old ? DONE : fence(&self, report);
+        if (!is_old_lost)
+            outcome = self.old ? fence(&self, self.old, report)
+                               : fence_left_out(&self, *promotion, report);
         fault_point("promotion_fenced");
         if (outcome == DONE)
             outcome = commit_catalog(&self, promotion->backup, report);
@@ -473,6 +494,7 @@ promotion_end(struct server *s, struct report *report)
     snprintf(promotion.old_name, sizeof promotion.old_name, "%.*s", VIEW(m->old_name));
     backup = conf_find_backup(s->conf, promotion.backup);
     snprintf(promotion.place, sizeof promotion.place, "%s", backup->place);
+    snprintf(promotion.old_place, sizeof promotion.old_place, "%s", s->conf->primary.place);
     if (prepare(s, backup, &why) != DONE) {
         give_up(s, &why);
         return DONE;

@@ -12,8 +12,8 @@
  *
  * The record is a file in the workspace, and is closed last. No server starts while it is open.
  * The *fence* is a change of the old primary's marker. It turns that place into a backup, so an old
- * ov.conf cannot start on it. If that place is too small for a backup, the command leaves it out of
- * ov.conf. It then gets no fence, and the catalog alone keeps a server from starting there.
+ * ov.conf can neither start nor recover on it. If that place is too small for a backup, the command
+ * leaves it out of ov.conf. It needs the fence all the same, so the record says where it is.
  *
  * Until ov.conf changes, the server can give up: it removes the record, and starts again as it was.
  * That is why ov.conf comes so late. If it came first, a backup that cannot catch up would leave
@@ -38,6 +38,8 @@ struct promotion {
     char backup[MARKER_NAME_BYTES];
     char old_name[MARKER_NAME_BYTES]; /* of the old primary as a backup; "": after a loss */
     char place[PATH_BYTES_MAX + 1];   /* of the backup, as in struct conf_backend */
+    /* Of the old primary; "" after a loss, and in a record of knarr 1.1. */
+    char old_place[PATH_BYTES_MAX + 1];
 };
 
 /* Write the record. `options` complete the command that finishes the work. */

@@ -11,7 +11,7 @@ import shutil
 import pytest
 
 from proxy import Proxy
-from support import MIB, content_of, has, manifest, new_machine, same, tree, until
+from support import MIB, content_of, encryption, has, manifest, new_machine, same, tree, until
 from support.buckets import store
 from support.disks import Mounted
 from support.folders import await_finding, await_ok, check, folder, keeping, remove, stopped, watching
@@ -250,6 +250,34 @@ def test_an_old_primary_that_is_too_small_does_not_become_a_backup(site):
         is_healthy(site)
         for place in ("b1", "b2"):
             same(files(on(site, place)) == files(site.path("source")), True, place)
+
+
+@pytest.mark.parametrize("is_killed, encrypts", [(False, False), pytest.param(True, True, marks=pytest.mark.slow)])
+def test_an_old_primary_that_is_left_out_is_never_taken_for_the_primary(site, is_killed, encrypts):
+    with Mounted(site, "data", SMALL_DISK_BYTES):
+        make(site, FILMS)
+        site.server_environment = {"KNARR_FAULT": "call=point:promotion_recorded do=kill"} if is_killed else {}
+        encryption.begin(site, keeping(site), keeping(site, "b2"), knarr=folder(site, copy=False), on=encrypts)
+        site.server_environment = {}
+        site.in_sync()
+        old_settings = content_of(site.conf).decode()
+        has(say(site, "promote", "b1", "--yes"), "too small for a backup")
+        if is_killed:
+            site.start()
+        site.in_sync()
+        remove(site, *list(FILMS)[1:])
+        site.in_sync()
+        new_settings = content_of(site.conf).decode()
+        with stopped(site):
+            site.write_conf(old_settings)
+            for said in site.run(name="knarrd").stderr.decode(), site.refused("recover"):
+                has(said, "ov.conf may be out of date")
+            site.write_conf(new_settings)
+
+        # The files would fit now.
+        site.knarr("backup", "add", "former-primary", site.path("data/viking"))
+        is_healthy(site)
+        same((placeholders(site), sorted(files(on(site, "primary")))), ([], ["0.mp4"]))
 
 
 @pytest.mark.parametrize("has_catalog", BOTH)
