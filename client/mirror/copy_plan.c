@@ -81,9 +81,11 @@ void
 copy_keep_refusal(struct copy_plan *self, const struct knarr_result *result)
 {
     char sentence[FRONTEND_SENTENCE_BYTES];
+    enum cause cause = CAUSE_NONE;
 
+    cause_find(result->cause, &cause);
     result_describe(result, sentence, sizeof sentence);
-    report_set(&self->error, REFUSED, CAUSE_NONE, "%s", sentence);
+    report_set(&self->error, REFUSED, cause, "%s", sentence);
 }
 
 /*
@@ -691,6 +693,7 @@ reserve_space(struct copy_plan *self, const struct copy_item *item)
         copy_fail(self,
             "%s/%s: the primary's disk has no space left, apart from a reserve of %d %%",
             self->directory, item->path, FOLDER_FREE_PERCENT);
+        self->error.cause = CAUSE_NO_SPACE;
         return false;
     }
     self->free_bytes -= size;

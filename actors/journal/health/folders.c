@@ -66,7 +66,8 @@ struct watched_folder {
     uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
     uint64_t idle_seq; /* as in struct idle_watchers */
     bool is_unplugged, has_compared;
-    bool is_local; /* the watcher runs on our machine, so it may serve */
+    bool lacks_space; /* on the primary, for the file that `trouble` names */
+    bool is_local;    /* the watcher runs on our machine, so it may serve */
     enum health_code code;
     char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
     uint64_t left_out;
@@ -492,6 +493,7 @@ take_report(struct journal *self, struct watched_folder *folder,
     folder->alive_until_ms = m->ends ? 0 : journal_listening_ms(self) + FOLDER_SILENCE_MS;
     folder->expected_ms = m->ends ? journal_listening_ms(self) + RESTART_MS : 0;
     folder->code = is_new ? HEALTH_FOLDER_COMPARING : code_of(m->code);
+    folder->lacks_space = !is_new && health_code_find(m->code) == HEALTH_PRIMARY_FULL;
     snprintf(folder->trouble, sizeof folder->trouble, "%.*s",
         VIEW(is_new ? view_of("the watcher is starting") : m->trouble));
     folder->is_unplugged = !is_new && m->is_unplugged;
@@ -686,12 +688,8 @@ describe_loss(struct watched_folder *folder)
 static bool
 has_outgrown_primary(struct journal *self, const struct watched_folder *folder)
 {
-    const uint64_t machine = journal_folder_number(self, MACHINE, folder->path);
-
-    return folder->code == HEALTH_FOLDER_FAILING && strstr(folder->trouble, "no space left") &&
-        folder->conf->has_copy && conf_allows_placeholders(self->conf) &&
-        conf_durable_receivers(self->conf) != 0 &&
-        (!folder->conf->is_external || machine == folder_this_machine());
+    return folder->lacks_space && folder->is_local && folder->conf->has_copy &&
+        conf_allows_placeholders(self->conf) && conf_durable_receivers(self->conf) != 0;
 }
 
 /* Return a busy file of the watcher's list that a working backup still has to read; or NULL. */

@@ -448,6 +448,17 @@ add_newer_fields(const struct watcher *self, struct message_folder_report *m,
     m->incomplete_path = view_of(self->owners.incomplete ? self->owners.incomplete->path : "");
 }
 
+/* A server shows `primary_full` as `folder_failing`, but can then advise `--no-copy`. */
+static const char *
+name_for_server(const struct watcher *self, enum health_code code)
+{
+    const struct watch_job *first = NULL;
+    const bool lacks_space = code == HEALTH_FOLDER_FAILING && count_failed(self, &first) > 0 &&
+        first->cause == CAUSE_NO_SPACE;
+
+    return health_kinds[lacks_space ? HEALTH_PRIMARY_FULL : code].code;
+}
+
 static void
 report(struct watcher *self, bool ends)
 {
@@ -472,7 +483,7 @@ report(struct watcher *self, bool ends)
 
     m.held_paths = view_of(held);
     code = describe(self, &m, trouble);
-    m.code = view_of(*trouble ? health_kinds[code].code : "");
+    m.code = view_of(*trouble ? name_for_server(self, code) : "");
     m.trouble = view_of(trouble);
     add_newer_fields(self, &m, left_out, busy);
     if (folder_send_report(self->plan.knarr, m, &answer, &result) == KNARR_REFUSED)

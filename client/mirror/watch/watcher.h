@@ -77,6 +77,7 @@ struct watch_job {
     unsigned failures;      /* in `failed`, like the next fields */
     bool gets_silent_retry; /* the first failure is not reported */
     uint64_t due_ms;
+    enum cause cause;
     char *reason;
     char path[]; /* below the top */
 };

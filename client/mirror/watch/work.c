@@ -90,7 +90,7 @@ work_send_missing(struct watcher *self)
  * failure is excused: often the file has just changed, or has gone.
  */
 static void
-record_result(struct watcher *self, const char *path, const char *error)
+record_result(struct watcher *self, const char *path, const struct report *error)
 {
     struct watch_job *job = job_find(self->failed, path);
 
@@ -101,7 +101,8 @@ record_result(struct watcher *self, const char *path, const char *error)
     } else {
         job = job_add(&self->failed, path);
         free(job->reason);
-        job->reason = memory_print("%s", error);
+        job->cause = error->cause;
+        job->reason = memory_print("%s", error->text);
         job->due_ms = clock_ms() + ((uint64_t) RETRY_MS << job->failures);
         job->gets_silent_retry = self->has_compared;
         job->failures += job->failures < DOUBLINGS_MAX;
@@ -163,10 +164,10 @@ note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
     }
 }
 
-static const char *
+static const struct report *
 error_of(const struct watcher *self)
 {
-    return self->plan.has_failed || self->plan.is_aborted ? self->plan.error.text : NULL;
+    return self->plan.has_failed || self->plan.is_aborted ? &self->plan.error : NULL;
 }
 
 /* ---- large files ----------------------------------------------------------------------------- */
@@ -263,7 +264,7 @@ lane_end(struct watcher *self, struct lane *lane)
         thread_join(&lane->thread);
     is_sent = !lane->is_cancelled && !lane->plan.has_failed && lane->has_compared;
     if (!lane->is_cancelled) {
-        record_result(self, lane->path, lane->plan.has_failed ? lane->plan.error.text : NULL);
+        record_result(self, lane->path, lane->plan.has_failed ? &lane->plan.error : NULL);
         resending_note_result(self, lane->path, &lane->plan);
     }
     protection_note(self, lane->path,

@@ -104,11 +104,12 @@ def test_the_primary_must_have_room_for_the_files_that_no_backup_gets(site):
         same(content_of(on(site, "primary", "film.mp4")), photo(1))
 
 
-def test_the_status_leads_a_folder_that_has_outgrown_the_primary_to_ok(site):
+@pytest.mark.parametrize("above", ["", pytest.param(5 * (200 * "d" + "/"), id="a path that fills the message")])
+def test_the_status_leads_a_folder_that_has_outgrown_the_primary_to_ok(site, above):
     with Mounted(site, "data", DISK_BYTES):
         watching(site, {"note": b"small"})
-        make(site, TOO_MANY)
-        remedy = expect(site, "folder_failing", URI, "no space left")
+        make(site, {above + name: content for name, content in TOO_MANY.items()})
+        remedy = expect(site, "folder_failing", URI, *([] if above else ["no space left"]))
         site.knarr(*shlex.split(re.search(r"knarr (folder add .* --no-copy)", remedy)[1]))
         site.in_sync()
         mirrored(site)
