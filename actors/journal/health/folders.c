@@ -376,6 +376,19 @@ pack_patterns(char *const *patterns)
     return packed;
 }
 
+/*
+ * Return true if the setting `copy` is false, and takes effect. It does not in a cluster, in a bucket,
+ * or if the watcher last ran on another machine.
+ */
+static bool
+has_no_copy(struct journal *self, const struct watched_folder *folder)
+{
+    const uint64_t machine = journal_folder_number(self, MACHINE, folder->path);
+
+    return conf_takes_placeholders(self->conf, folder->conf) &&
+        (!folder->conf->is_external || machine == 0 || machine == folder_this_machine());
+}
+
 /* `extra` has the fields that only some clients get. */
 static void
 pack_folder(struct journal *self, struct watched_folder *folder, struct message_folder extra,
@@ -421,7 +434,7 @@ pack_folder(struct journal *self, struct watched_folder *folder, struct message_
                 .is_away = is_away(self, folder),
                 .includes = bytes_view(&includes),
                 .left_out_paths = view_of(is_alive ? folder->left_out_paths : ""),
-                .has_no_copy = !folder->conf->has_copy,
+                .has_no_copy = has_no_copy(self, folder),
                 .takes_placeholders = extra.takes_placeholders } },
         packed);
     bytes_free(&excludes);

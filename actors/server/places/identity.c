@@ -357,7 +357,8 @@ places_check_removed(const struct conf *conf, const struct conf *next, const cha
             "knarr backup remove %s --lost --yes" CMD_END,
             name, files,
             continuing & absent ? " (backups that are down or paused do not count)" : "",
-            sole.placeholders > 0 ? "let another backup get them, or bring their folder back"
+            sole.placeholders > 0 ? "let another backup get them, or bring their folder back, and "
+                                    "add it again if you have removed it"
                                   : "take it only out of the rules, and run: " CMD
                                     "knarr config apply --wait" CMD_END,
             name);

@@ -732,10 +732,12 @@ run_folder_remove(struct call *call)
     if (folder && revision_apply(&revision)) {
         text_line(stdout, "Removed the folder %s. Its copy stays at %s.", folder->path,
             folder->uri);
-        if (!folder->has_copy)
-            text_line(stdout,
+        if (conf_takes_placeholders(old, folder))
+            text_advice(stdout,
                 "The folder had no second copy, so only the backups have its large files now. If "
-                "one has not reached a backup yet, only the folder itself has it.");
+                "one has not reached a backup yet, only the folder itself has it. To download the "
+                "files into a new directory: " CMD "knarr get -r %s DIRECTORY" CMD_END,
+                shell_word(folder->uri).text);
         if (folder->is_external && unit_is_available(old))
             revision.code = unit_disable(folder->path);
     }

@@ -5,10 +5,11 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 
 import pytest
 
-from support import MIB, buckets, content_of, encryption, has, same, tree
+from support import MIB, LeftOut, buckets, content_of, encryption, has, same, tree
 from support.disks import Mounted
 from support.folders import await_ok, folder, keeping, mirrored, watching
 from support.health import expect
@@ -25,9 +26,15 @@ def settings(site):
     return json.loads(content_of(site.conf))["storage"]["agfs"]["knarr"]["folders"][0]
 
 
-def has_copy(site):
+def is_listed_with_copy(site):
     listed = json.loads(site.knarr("folder", "list", "--json"))[0]["copy"]
-    same(("no second copy" not in site.knarr("folder", "list"), settings(site).get("copy", True)), (listed, listed))
+    same("no second copy" not in site.knarr("folder", "list"), listed)
+    return listed
+
+
+def has_copy(site):
+    listed = is_listed_with_copy(site)
+    same(settings(site).get("copy", True), listed)
     return listed
 
 
@@ -148,3 +155,27 @@ def test_a_primary_in_a_bucket_keeps_the_copy(site):
         site.in_sync()
         site.knarr("backup", "pause", "b1")
         same(site.run("read", URI + "/film.mp4").stdout, PHOTOS["film.mp4"])
+        assert is_listed_with_copy(site)
+        assert "only the backups" not in site.knarr("folder", "remove", "source")
+
+
+def test_a_cluster_keeps_the_copy(site):
+    make(site, PHOTOS)
+    site.configure([], {"cluster": {"etcd": ["http://127.0.0.1:1"], "nodes": ["a", "b"], "key_file": "cluster.key"}})
+    before = content_of(site.conf)
+    for words in (("folder", "add", "source", URI, "--external", "--no-copy"),
+                  ("config", "set", "knarr.folders", json.dumps(folder(site, external=True, copy=False)["folders"]))):
+        has(site.refused(*words), "a cluster always keeps a second copy")
+    same(content_of(site.conf), before)
+
+
+def test_a_watcher_on_another_machine_leaves_the_folder_its_copy(site):
+    laptop = ["unshare", "--uts", "sh", "-c", 'hostname laptop && exec "$@"', "sh", os.path.join(site.programs, "knarr")]
+    if subprocess.run([*laptop, "--version"], capture_output=True).returncode:
+        raise LeftOut("needs a namespace for the host name")
+    make(site, PHOTOS)
+    serve(site, keeping(site), knarr=folder(site, external=True, copy=False))
+    assert not is_listed_with_copy(site)
+    site.clients.append(subprocess.Popen([*laptop, "folder", "watch", site.path("source")], env=site.environment(), stderr=site.log))
+    site.in_sync()
+    same((is_listed_with_copy(site), placeholders(site)), (True, []))

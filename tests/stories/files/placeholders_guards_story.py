@@ -281,6 +281,24 @@ def test_the_files_of_a_removed_folder_are_guarded(site):
     ends_ok(site)
 
 
+@pytest.mark.parametrize("is_gone", [True, pytest.param(False, marks=pytest.mark.slow)])
+def test_the_files_of_a_removed_folder_come_back(site, is_gone):
+    begin(site)
+    files = tree(site.path("source"))
+    follow(site, site.knarr("folder", "remove", "source"), "knarr get -r %s DIRECTORY" % URI)
+    assert tree(site.path("DIRECTORY")) == files
+    has(site.refused("backup", "remove", "b1"), "add it again")
+    if is_gone:
+        os.rename(site.path("source"), site.path("gone"))
+        os.mkdir(site.path("source"))
+    site.knarr("folder", "add", "source", URI, "--copy")
+    if is_gone:
+        follow(site, expect(site, "folder_differs", URI), "knarr restore " + site.path("source"))
+    site.in_sync()
+    assert tree(site.path("source")) == tree(on(site, "primary")) == files
+    ends_ok(site)
+
+
 def test_an_exclude_drops_no_file_of_a_removed_folder(site):
     begin(site)
     site.knarr("folder", "remove", "source")
