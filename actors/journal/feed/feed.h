@@ -116,6 +116,7 @@ uint64_t feed_retry(struct journal *, unsigned backup, const char *path);
 bool feed_excludes(const struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_lacks(struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_pending(struct journal *, unsigned backup, const char *path);
+bool feed_has_transient_failure(struct journal *, unsigned backup); /* a retry may soon succeed */
 bool feed_is_filling(const struct journal *, unsigned backup);
 bool feed_is_idle(struct journal *, unsigned backup);     /* it has all rows, and no other work */
 void feed_begin_prune(struct journal *, unsigned backup); /* not idle until feed_end_prune() */
@@ -144,6 +145,11 @@ uint64_t feed_holders(struct journal *, const struct catalog_row *);
 uint64_t feed_open_holders(struct journal *, const struct catalog_row *);
 /* Return true if the primary has a placeholder, although the rules no longer allow one. */
 bool feed_needs_real_copy(const struct journal *, const struct catalog_row *);
+/* Return true if an open backup that gets the file has it, or has not yet failed to fetch it. */
+bool feed_expects_holder(struct journal *, const struct catalog_row *);
+/* Visit each file that a backup excludes, but keeps because it cannot check another copy. */
+void feeds_visit_kept_copies(struct journal *, void (*visit)(void *, const char *path),
+    void *context);
 /* Let the backups that wait for such files try the tree again, because a source may be back. */
 void feeds_retry_placeholders(struct journal *, const char *path);
 /* Take a watcher's report, which holds until that journal_listening_ms(). HEALTH_CODES: no trouble. */

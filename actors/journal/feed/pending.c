@@ -13,6 +13,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <string.h>
 
 enum { SILENT_MS = 30000 }; /* a busy disk may need this time for a large flush */
 
@@ -66,6 +67,36 @@ feed_is_pending(struct journal *self, unsigned b, const char *path)
 
     catalog_row_get(self->catalog, path, &row);
     return feed_lacks(self, b, &row);
+}
+
+struct failure_search {
+    struct journal *journal;
+    bool is_found;
+};
+
+/* The row of a placeholder only waits, and succeeds once another backup can supply the file. */
+static bool
+find_transient_failure(void *context, const struct catalog_failed *failed)
+{
+    struct failure_search *search = context;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    if (failed->failures > 0)
+        search->is_found = !failed->is_refused && !failed->is_quarantined;
+    else if (catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row))
+        search->is_found = row.is_placeholder && feed_expects_holder(search->journal, &row);
+    return !search->is_found;
+}
+
+bool
+feed_has_transient_failure(struct journal *self, unsigned b)
+{
+    struct failure_search search = { self, false };
+
+    if (self->feeds->at[b].failed > 0)
+        catalog_failed_each(self->catalog, self->ids[b], "/", find_transient_failure, &search);
+    return search.is_found;
 }
 
 bool

@@ -59,6 +59,49 @@ feed_needs_real_copy(const struct journal *self, const struct catalog_row *row)
     return row->is_placeholder && !rules_allow_placeholder(self->conf, row->path, row->size);
 }
 
+bool
+feed_expects_holder(struct journal *self, const struct catalog_row *row)
+{
+    struct catalog_failed failed;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if ((conf_durable_receivers(self->conf) >> b & 1) && self->feeds->at[b].session.is_open &&
+            !feed_excludes(self, b, row) &&
+            !catalog_failed_get(self->catalog, self->ids[b], row->path, &failed))
+            return true;
+    return false;
+}
+
+struct kept_search {
+    struct journal *journal;
+    unsigned backup;
+    void (*visit)(void *context, const char *path);
+    void *context;
+};
+
+static bool
+visit_if_kept(void *context, const struct catalog_failed *failed)
+{
+    const struct kept_search *search = context;
+    struct journal *self = search->journal;
+    char path[PATH_BYTES_MAX + 1];
+    struct catalog_row row;
+
+    if (catalog_row_get(self->catalog, strcpy(path, failed->path), &row) && row.is_placeholder &&
+        !feed_needs_real_copy(self, &row) && feed_excludes(self, search->backup, &row))
+        search->visit(search->context, path);
+    return true;
+}
+
+void
+feeds_visit_kept_copies(struct journal *self, void (*visit)(void *, const char *), void *context)
+{
+    for (unsigned b = 0; b < self->backup_count; b++)
+        if (self->feeds->at[b].has_failed_placeholders)
+            catalog_failed_each(self->catalog, self->ids[b], "/", visit_if_kept,
+                &(struct kept_search){ self, b, visit, context });
+}
+
 void
 feeds_retry_placeholders(struct journal *self, const char *path)
 {

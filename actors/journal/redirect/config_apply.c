@@ -650,34 +650,10 @@ check_page(struct journal *self)
         work->after[0] = '\0';
 }
 
-struct kept_search {
-    struct journal *journal;
-    unsigned backup;
-};
-
-static bool
-postpone_if_kept(void *context, const struct catalog_failed *failed)
-{
-    const struct kept_search *search = context;
-    struct journal *self = search->journal;
-    char path[PATH_BYTES_MAX + 1];
-    struct catalog_row row;
-
-    if (catalog_row_get(self->catalog, strcpy(path, failed->path), &row) && row.is_placeholder &&
-        !feed_needs_real_copy(self, &row) && feed_excludes(self, search->backup, &row))
-        postpone(self->config_apply, path, CAUSE_NETWORK);
-    return true;
-}
-
-/* Count the excluded copies that stay, because no other backup has shown that it has the file. */
 static void
-postpone_kept_copies(struct journal *self)
+postpone_kept_copy(void *work, const char *path)
 {
-    for (struct kept_search search = { self, 0 }; search.backup < self->backup_count;
-         search.backup++)
-        if (feed_of(self, search.backup)->has_failed_placeholders)
-            catalog_failed_each(self->catalog, self->ids[search.backup], "/", postpone_if_kept,
-                &search);
+    postpone(work, path, CAUSE_NETWORK);
 }
 
 /* End a pass. After a clean one, only the last checkpoint remains. Otherwise schedule another. */
@@ -687,7 +663,7 @@ end_pass(struct journal *self)
     struct config_apply *work = self->config_apply;
 
     if (work->is_clean && !stray_files_may_exist(self)) {
-        postpone_kept_copies(self);
+        feeds_visit_kept_copies(self, postpone_kept_copy, work);
         work->is_done = true;
         journal_touch(self);
         return;
@@ -750,26 +726,6 @@ renew_rows(struct journal *self)
     return true;
 }
 
-struct failure_search {
-    struct journal *journal;
-    bool is_found;
-};
-
-/* The row of a placeholder only waits, and succeeds once another backup can supply the file. */
-static bool
-find_transient_failure(void *context, const struct catalog_failed *failed)
-{
-    struct failure_search *search = context;
-    char path[PATH_BYTES_MAX + 1];
-    struct catalog_row row;
-
-    if (failed->failures > 0)
-        search->is_found = !failed->is_refused && !failed->is_quarantined;
-    else if (catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row))
-        search->is_found = row.is_placeholder && feed_open_holders(search->journal, &row) != 0;
-    return !search->is_found;
-}
-
 /*
  * Return true if a backup has yet to apply the renewed rows, or will soon retry one of them. We
  * have to wait for it, because a row removes the copy of an excluded file only while `config apply`
@@ -778,18 +734,16 @@ find_transient_failure(void *context, const struct catalog_failed *failed)
 static bool
 awaits_backups(struct journal *self)
 {
-    struct failure_search search = { self, false };
+    const uint64_t end = self->config_apply->end_position;
 
-    for (unsigned b = 0; b < self->backup_count && !search.is_found; b++) {
+    for (unsigned b = 0; b < self->backup_count; b++) {
         const struct place_record *record = &feed_of(self, b)->record;
 
-        search.is_found = self->backups[b].receives &&
-            (record->saved < self->config_apply->end_position ||
-                record->complete < self->config_apply->end_position);
-        if (!search.is_found && feed_of(self, b)->failed > 0)
-            catalog_failed_each(self->catalog, self->ids[b], "/", find_transient_failure, &search);
+        if ((self->backups[b].receives && (record->saved < end || record->complete < end)) ||
+            feed_has_transient_failure(self, b))
+            return true;
     }
-    return search.is_found;
+    return false;
 }
 
 uint64_t
