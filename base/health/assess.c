@@ -452,6 +452,10 @@ assess_backups(const struct health_facts *facts, struct health *health)
             facts->only_key);
     if (facts->knows_all_backups && health->backups == 0)
         add_no_backup(facts, health);
+    else if (facts->unguarded)
+        add(health, HEALTH_LAST_COPY_EXCLUDED, "", facts->unguarded,
+            "every backup excludes some large files of a removed folder, and the primary has no "
+            "copy of them");
     else if (facts->excluded)
         add(health, HEALTH_EXCLUDED_EVERYWHERE, "", facts->excluded,
             "some excluded files have no backup at all");
@@ -706,7 +710,7 @@ assess_folder(const struct folder_facts *folder, struct health *health)
             is_all ? "" : files);
     if (folder->only_copies.count > 0)
         add_for_folder(health, folder, HEALTH_FOLDER_ONLY_COPY, NULL,
-            "%" PRIu64 " large %s only in the folder so far%s %.1000s", folder->only_copies.count,
+            "%" PRIu64 " large %s on no backup yet%s %.1000s", folder->only_copies.count,
             folder->only_copies.count == 1 ? "file is" : "files are",
             folder->only_copies.count == 1 ? ":" : ", such as", folder->only_copies.example);
 }

@@ -162,6 +162,7 @@ struct health_facts {
     size_t backup_count;
     const char *only_key;   /* the file of a root key without a tested copy */
     const char *excluded;   /* the URI of a file that every backup excludes */
+    const char *unguarded;  /* of such a file that has a placeholder, but no folder any more */
     uint64_t required_acks; /* from backups, for each write */
     bool is_quorum_reduced; /* write_ack_count needs a backup in memory */
     /*

@@ -13,9 +13,15 @@
 #include "actors/policy/rules.h"
 #include "base/names/object.h"
 
+enum gap {
+    GAP_LEFT_OUT,  /* the rules give the file to a backup, which leaves older files out */
+    GAP_EXCLUDED,  /* every backup excludes the file */
+    GAP_UNGUARDED, /* likewise, and the primary has only a placeholder of it, but no folder */
+};
+
 struct search {
     struct journal *journal;
-    bool wants_excluded; /* false: a file that the rules give to a backup */
+    enum gap gap;
     uint64_t *after;
     char *uri;
     uint64_t targets; /* of the file that was found, by the rules */
@@ -36,13 +42,24 @@ has_no_backup(const struct journal *self, const struct catalog_row *row)
 }
 
 static bool
+is_in_gap(const struct search *search, const struct catalog_row *row)
+{
+    if (search->gap == GAP_LEFT_OUT)
+        return search->targets != 0;
+    if (search->gap == GAP_EXCLUDED)
+        return search->targets == 0;
+    return search->targets == 0 && row->is_placeholder &&
+        !conf_folder_of(search->journal->conf, row->path);
+}
+
+static bool
 search_row(void *context, const struct catalog_row *row)
 {
     struct search *search = context;
 
     if (has_no_backup(search->journal, row)) {
         search->targets = rules_backups(search->journal->conf, row->path, row->size);
-        search->is_found = search->wants_excluded == (search->targets == 0);
+        search->is_found = is_in_gap(search, row);
     }
     if (search->is_found)
         path_to_uri_or_path(row->path, search->uri);
@@ -76,7 +93,8 @@ search_rows(struct search *search)
 
     if (self->health->coverage.epoch != self->epoch)
         self->health->coverage = (struct coverage){ .epoch = self->epoch };
-    if (search->wants_excluded ? rules_may_exclude_everywhere(self->conf) : may_leave_out(self))
+    if (search->gap == GAP_LEFT_OUT ? may_leave_out(self)
+                                    : rules_may_exclude_everywhere(self->conf))
         catalog_brief_rows_after(self->catalog, *search->after, search_row, search);
     return search->is_found;
 }
@@ -85,15 +103,25 @@ bool
 coverage_find_excluded(struct journal *self, char uri[URI_BYTES_MAX + 1])
 {
     return search_rows(&(struct search){ .journal = self,
-        .wants_excluded = true,
+        .gap = GAP_EXCLUDED,
         .after = &self->health->coverage.excluded_after,
+        .uri = uri });
+}
+
+bool
+coverage_find_unguarded(struct journal *self, char uri[URI_BYTES_MAX + 1])
+{
+    return search_rows(&(struct search){ .journal = self,
+        .gap = GAP_UNGUARDED,
+        .after = &self->health->coverage.unguarded_after,
         .uri = uri });
 }
 
 bool
 coverage_find_left_out(struct journal *self, char uri[URI_BYTES_MAX + 1], unsigned *backup)
 {
-    struct search search = { self, .after = &self->health->coverage.left_out_after, .uri = uri };
+    struct search search = { self, GAP_LEFT_OUT, &self->health->coverage.left_out_after,
+        .uri = uri };
 
     if (search_rows(&search))
         *backup = (unsigned) __builtin_ctzll(search.targets);

@@ -46,7 +46,7 @@ struct collection {
     const char *silent_etcd[ETCD_WATCHED_MAX];
     struct node_health nodes[NODES_MAX];
     struct report differences[NODES_MAX];
-    char excluded[URI_BYTES_MAX + 1], left_out[URI_BYTES_MAX + 1];
+    char excluded[URI_BYTES_MAX + 1], unguarded[URI_BYTES_MAX + 1], left_out[URI_BYTES_MAX + 1];
 };
 
 /* ---- collecting ---------------------------------------------------------------------------- */
@@ -110,6 +110,8 @@ collect_files(struct journal *self, struct collection *all)
     }
     if (coverage_find_excluded(self, all->excluded))
         facts->excluded = all->excluded;
+    if (coverage_find_unguarded(self, all->unguarded))
+        facts->unguarded = all->unguarded;
     if (coverage_find_left_out(self, all->left_out, &b))
         all->backups[b].left_out = all->left_out;
     facts->places = all->places;

@@ -14,8 +14,9 @@
 
 /* The progress of the searches for files that no backup gets. */
 struct coverage {
-    uint64_t epoch;                          /* of the configuration for these positions */
-    uint64_t excluded_after, left_out_after; /* no row up to this position is such a file */
+    uint64_t epoch; /* of the configuration for these positions */
+    /* No row up to this position is such a file. */
+    uint64_t excluded_after, unguarded_after, left_out_after;
 };
 
 struct journal_health {
@@ -46,6 +47,8 @@ uint64_t status_own_lag_ms(struct journal *, unsigned backup, const struct backl
 /* coverage.c */
 /* Find a file that every backup excludes. */
 bool coverage_find_excluded(struct journal *, char uri[URI_BYTES_MAX + 1]);
+/* Find such a file that the primary does not have either, and whose folder is no longer watched. */
+bool coverage_find_unguarded(struct journal *, char uri[URI_BYTES_MAX + 1]);
 /* Find a file without a backup, which `backup` leaves out because of "history": false. */
 bool coverage_find_left_out(struct journal *, char uri[URI_BYTES_MAX + 1], unsigned *backup);
 

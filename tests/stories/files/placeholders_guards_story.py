@@ -305,7 +305,7 @@ def test_an_exclude_drops_no_file_of_a_removed_folder(site):
     site.configure([{**keeping(site), "excludes": RAW}])
     site.knarr("config", "reload")
     has(site.refused("config", "apply", "--wait"), "real copy", "b.raw")
-    ends_ok(site, "excluded_everywhere")
+    same(problems(site), ["last_copy_excluded"])
     has(site.refused("backup", "remove", "b1"), "b.raw")
     site.knarr("chmod", "600", URI + "/b.raw")
     has(expect(site, "copies_failing", "b1", "last copy"), "Change the excludes")
@@ -313,6 +313,19 @@ def test_an_exclude_drops_no_file_of_a_removed_folder(site):
     site.configure([keeping(site)])
     site.knarr("config", "reload")
     ends_ok(site)
+
+
+def test_the_status_misses_the_last_backup_of_a_removed_folder_that_was_taken_out_by_hand(site):
+    other = {**keeping(site, "b2"), "excludes": RAW}
+    begin(site, keeping(site), other)
+    site.knarr("folder", "remove", "source")
+    same(site.stop(), 0)
+    serve(site, other)
+    has(expect(site, "last_copy_excluded", "", "b.raw"), "add that backup again")
+    site.knarr("backup", "add", "b1", site.path("b1"))
+    site.in_sync()
+    ends_ok(site)
+    same(site.run("read", URI + "/b.raw").stdout, FILES["b.raw"])
 
 
 @pytest.mark.slow
