@@ -198,11 +198,13 @@ add_backups(struct past_listing *self)
 /*
  * Return true if a worker or a bucket could have invented the row, or could choose its content. We
  * trust a MAC, and the server's own disks. Whichever backup delivers the content, download.c checks
- * it against the row's hash, if there is one.
+ * it against the row's hash, if there is one. But with keys, a row without a MAC also takes content in
+ * its encrypted form, and a backup could then deliver any other file of that size.
  */
 static bool
 is_unvouched(const struct past_listing *self, const struct message_item *row, uint64_t witnesses)
 {
+    const bool may_be_swapped = self->histories->backups->keys && row->mac == 0;
     bool has_stranger = false, is_trusted = row->mac != 0;
 
     for (size_t i = 0; i < self->histories->count; i++) {
@@ -215,7 +217,7 @@ is_unvouched(const struct past_listing *self, const struct message_item *row, ui
     }
     if (row->kind == REMOVE || !has_stranger)
         return false;
-    return !is_trusted || (row->kind == PUT && row->hash.length == 0);
+    return !is_trusted || (row->kind == PUT && (row->hash.length == 0 || may_be_swapped));
 }
 
 /*

@@ -171,6 +171,18 @@ def test_a_mac_vouches_for_files_and_directories(site):
     same(content_of(source(site, "cron.d/zy")), NOTE)
 
 
+def test_with_encryption_a_disk_cannot_vouch_for_an_unsigned_file(site):
+    """If the disk's copy is damaged, the worker may deliver any encrypted file of that size."""
+    watched_at_a_worker(site, {"cron.d/zy": NOTE}, keeping(site))
+    words = [source(site), "--at", moment(site)]
+    remove(site, "cron.d")
+    site.in_sync()
+    same(unvouched(site, *words), [])
+    site.run("key", "encrypt")
+    site.in_sync()
+    same((unvouched(site, *words), unvouched(site, *words, "--from", "b1")), (["cron.d/zy"], []))
+
+
 def test_an_owner_counts_like_content(site):
     watched_at_a_worker(site, {"d/given away": b"g", "d/same": b"s"})
     words = [source(site), "--at", moment(site), "--overwrite"]
