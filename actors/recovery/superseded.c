@@ -11,11 +11,13 @@
  *     3. The disk returns. We take its file for the first version, and the mistake stays under OK.
  *
  * So the version must also fit the last checkpoint of that disk. A file in the tree is the version
- * only if its successor came after the checkpoint, and a stage only if the version itself did.
+ * only if its successor came after the checkpoint, and a stage only if the version itself did. Steps 1
+ * and 2 may both follow that checkpoint, so the file must not have been written after its successor.
  *
  * The inventory lacks the old rows. We read the manifests again, but only if we are asked.
  *
- * Test: a_last_write_that_brings_back_an_earlier_version_is_unreplicated, in unreplicated_story.py.
+ * Tests: a_last_write_that_brings_back_an_earlier_version_is_unreplicated, and
+ * that_write_is_also_unreplicated_if_no_checkpoint_has_followed_the_mistake, in unreplicated_story.py.
  */
 #include "actors/recovery/recovery_internal.h"
 
@@ -25,6 +27,7 @@
 #include "base/mtime.h"
 
 #include <sys/param.h>
+#include <sys/stat.h>
 
 struct question {
     struct recovery_run *run;
@@ -32,6 +35,7 @@ struct question {
     const struct fingerprint *content;
     uint64_t mtime_ns;
     bool is_stage;
+    uint64_t checkpoint_ctime_ns, file_ctime_ns; /* 0: unknown */
 };
 
 /* Read the histories once. A backup that fails merely recognizes nothing. */
@@ -63,6 +67,13 @@ was_never_lost(const struct recovery_run *self, const struct recovery_source *so
         seq < marker_explained_until(&self->line->marker, seq, false);
 }
 
+/* A copy of the whole disk, or a chown -R, renews the change time of the checkpoint's file, too. */
+static bool
+was_written_after_end(const struct question *self, const struct message_item *row)
+{
+    return self->checkpoint_ctime_ns < row->end_ns && row->end_ns <= self->file_ctime_ns;
+}
+
 static bool
 is_the_write(const struct question *self, struct recovery_source *source,
     const struct message_item *row)
@@ -72,7 +83,7 @@ is_the_write(const struct question *self, struct recovery_source *source,
     return row->kind == PUT && !row->excluded && mtime_is_near(self->mtime_ns, row->mtime_ns) &&
         form_recognizes(run->conf->keys, self->owner, self->content->hash, row->hash) &&
         (self->is_stage ? row->seq : row->until) > run->destination->place.seq &&
-        was_never_lost(run, source, row->seq) &&
+        !was_written_after_end(self, row) && was_never_lost(run, source, row->seq) &&
         history_availability(&source->history, row) == CONTENT_AVAILABLE;
 }
 
@@ -128,18 +139,34 @@ ask_backups(const struct question *self, struct fiber *fiber)
     return false;
 }
 
+/* Return when a file of the primary last changed, by the kernel's word; or 0, as in a bucket. */
+static uint64_t
+ctime_ns_of(const struct recovery_run *self, const char *path)
+{
+    char *local = memory_print("%s%s", self->destination->args.place, path);
+    struct stat found;
+    const bool is_known =
+        self->destination->kind->traits & HAS_NO_NETWORK && lstat(local, &found) == 0;
+
+    free(local);
+    return is_known ? mtime_of(&found.st_ctim) : 0;
+}
+
 bool
 superseded_has_file(struct recovery_run *self, struct fiber *fiber, const char *path,
     const struct entry *entry)
 {
     struct verification reading = { .path = path };
     struct fingerprint content = { .size = entry->size };
+    const struct question question = { self, path, &content, entry->mtime_ns,
+        .checkpoint_ctime_ns = ctime_ns_of(self, PLACE_SEQ),
+        .file_ctime_ns = ctime_ns_of(self, path) };
     struct report ignored;
 
     if (verify_copy(run_primary(self, fiber), &reading, &content, &ignored) == DONE)
         content_hash_result(reading.hash, content.hash);
     verification_fini(&reading);
-    return ask_backups(&(struct question){ self, path, &content, entry->mtime_ns, false }, fiber);
+    return ask_backups(&question, fiber);
 }
 
 /* If a file has not come back, its copies may be damaged, so a stage may be the only intact one. */
@@ -150,5 +177,5 @@ superseded_has_stage(void *run, struct fiber *fiber, const char *owner,
     struct recovery_run *self = run;
 
     return recovery_is_complete(self->summary.counts) &&
-        ask_backups(&(struct question){ self, owner, content, mtime_ns, true }, fiber);
+        ask_backups(&(struct question){ self, owner, content, mtime_ns, .is_stage = true }, fiber);
 }

@@ -375,6 +375,26 @@ def test_a_last_write_that_brings_back_an_earlier_version_is_unreplicated(site):
     has(site.knarr("recover", code=1), "unreplicated (1)", ROOT + "thesis")
 
 
+@WITH_ENCRYPTION
+def test_that_write_is_also_unreplicated_if_no_checkpoint_has_followed_the_mistake(site, is_encrypted):
+    begin(site, "thesis", is_encrypted=is_encrypted, keep_days=30)
+    assert site.stop() == 0  # with a checkpoint
+    shutil.copy2(stored(site, "data/viking", "thesis"), site.path("first"))
+    site.start()
+    site.write("thesis", "bad")
+    site.knarr("wait", "--on", "b")
+    unplug_primary(site, signal.SIGKILL)
+    os.replace(site.path("first"), stored(site, "home", "thesis"))  # a real restore would need a pause of "b", and so a checkpoint
+    shutil.rmtree(site.path("data"))
+    recover_and_resume(site)
+    site.write("thesis", "new")
+    site.in_sync()
+    plug_in_at_old_path(site)
+    has(site.knarr("recover", code=1), "unreplicated (1)", ROOT + "thesis")
+    site.start()
+    assert rescue(site, "primary", 1) == {"thesis": "old"}
+
+
 @pytest.mark.parametrize("lags", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_recover_from_also_takes_a_backup_that_has_no_further_changes(site, lags):
     begin(site, "thesis")
