@@ -371,9 +371,9 @@ warn_of_younger_files(const struct restore *self)
         return false;
     name = restore_name(self, self->top);
     call_failed("some files came after that time and have been replaced since (%s in all), so they "
-                "may still be damaged. Restore them with a later time, and only them, because that "
-                "time could bring other damage back. To find one: " CMD
-                "knarr versions -r %s --since %s" CMD_END,
+                "may still be damaged. Delete those that are an attacker's, such as ransom notes. "
+                "Restore your own with a later time, and only them, because that time could bring "
+                "other damage back. To find one: " CMD "knarr versions -r %s --since %s" CMD_END,
         text_count(self->younger, count), shell_word(name).text,
         moment_print(self->rollback.time.at_ns, time));
     free(name);

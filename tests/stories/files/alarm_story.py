@@ -361,6 +361,26 @@ def test_an_alarm_that_waits_for_a_few_young_files_says_how_they_come_back(site)
 
 
 @pytest.mark.slow
+def test_the_advice_about_rewritten_ransom_notes_leads_to_ok(site):
+    """Such a note looks like a file that the user has added, and the attacker has overwritten."""
+    notes = ["old/read me %d" % number for number in range(20)]
+    morning(site)
+    at(site, 50)
+    encrypt_in_place(site, OLD)
+    edit(site, *notes)
+    at(site, 40)
+    edit(site, *notes)
+    at(site, 0)
+    words = printed(site)
+    done = site.run(*words)
+    has(done.stderr.decode(), "Delete those that are an attacker's, such as ransom notes")
+    remove(site, *notes)
+    site.in_sync()
+    accept_as_advised(site, words)
+    assert files(site) == {**NOTES, **OLD}
+
+
+@pytest.mark.slow
 def test_young_files_that_come_back_after_a_slow_attack_raise_no_new_alarm(site):
     """The attack's largest step hits no young file, so the alarm ends before they are back."""
     morning(site)
