@@ -28,6 +28,7 @@ alarm_free(struct journal *journal, struct alarm **self)
 {
     LL_DELETE(journal->alarms, *self);
     alarm_clear(*self);
+    lost_hashes_clear(&(*self)->accepted);
     free(*self);
     *self = NULL;
 }
@@ -97,6 +98,36 @@ alarm_forget(struct journal *journal, struct alarm *self)
     alarm_clear(self);
     alarm_save(journal, self);
     journal_commit_soon(journal);
+}
+
+/*
+ * The user accepts the folder as she sees it, but the next snapshot shows its copy. So we remember the
+ * lost contents until the watcher has caught up. Otherwise:
+ *
+ *     1. She undoes an attack. The primary is full, so its copy still has the damage.
+ *     2. She accepts the loss, and prunes. The restored files replace the damaged ones.
+ *     3. That raises a new alarm, whose undo brings the damage back.
+ *
+ * Test: an_acceptance_covers_an_undo_that_the_watcher_has_not_sent_but_no_new_attack, in
+ * alarm_story.py.
+ */
+void
+alarm_accept(struct journal *journal, struct alarm *self)
+{
+    const struct hash_count *taken = hash_counts_at(&self->taken);
+    const uint64_t now_ns = clock_wall_ns();
+
+    for (size_t i = 0; i < hash_counts_length(&self->taken); i++)
+        if (!self->present || self->present[i] < taken[i].files)
+            lost_hashes_add(&self->accepted, taken[i].digest, now_ns);
+    lost_hashes_add_all(&self->accepted, &self->overwritten);
+    alarm_forget(journal, self);
+}
+
+void
+alarm_note_current(struct alarm *self)
+{
+    lost_hashes_clear(&self->accepted);
 }
 
 struct undo

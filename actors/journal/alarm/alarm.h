@@ -59,8 +59,11 @@ struct idle_watchers {
  * loss counts only once the watchers' work has settled, or after a minute.
  */
 bool alarm_review(struct journal *, struct alarm *, struct idle_watchers);
-/* End the alarm and drop the snapshot: the loss is accepted, or the folder is no longer watched. */
+/* End the alarm and drop the snapshot, because the folder is no longer watched. */
 void alarm_forget(struct journal *, struct alarm *);
+/* Likewise for an accepted loss. Until alarm_note_current(), the return of its files is no new loss. */
+void alarm_accept(struct journal *, struct alarm *);
+void alarm_note_current(struct alarm *); /* the watcher has sent all that the folder had by then */
 
 /* Return the most files that were lost at once since the alarm was raised. 0: it is not raised. */
 uint64_t alarm_lost_files(struct journal *, const struct alarm *);

@@ -47,6 +47,7 @@ struct alarm {
     struct lost_hashes overwritten; /* young files, if the worst or the latest burst has hit them */
     struct lost_hashes removed; /* lost contents of the snapshot, unless they were overwritten */
     bool has_unsearched_removals;
+    struct lost_hashes accepted; /* contents that the folder may have again; see alarm_accept() */
 
     struct move_search {
         bool runs, has_found;

@@ -155,6 +155,14 @@ puts_back(const struct change_walk *walk, const struct catalog_row *row, uint64_
             (alarm_present_files(self, taken) < taken->files || seems_to_undo(walk, row)));
 }
 
+/* Like growth, such a write takes the file's place in the snapshot along. An attack may empty files. */
+static bool
+undoes_accepted_loss(const struct change_walk *walk, uint64_t new_digest)
+{
+    return walk->op->kind == PUT && walk->op->size > 0 &&
+        lost_hashes_time(&walk->alarm->accepted, new_digest) > 0;
+}
+
 /* Note that the change puts other content in the place of a file. */
 static void
 note_replaced(const struct change_walk *walk, const struct catalog_row *row, uint64_t new_digest)
@@ -166,7 +174,7 @@ note_replaced(const struct change_walk *walk, const struct catalog_row *row, uin
     if (!row_is_file(row) || !alarm_counted_part(self, row->path))
         return;
     is_back = has_new_content && takes_young_back(self, new_digest);
-    if (!is_back && walk->op->has_grown)
+    if (!is_back && (walk->op->has_grown || undoes_accepted_loss(walk, new_digest)))
         alarm_count_growth(self, digest_of(row->hash), new_digest);
     else if (!is_back && has_new_content && !puts_back(walk, row, new_digest))
         note_damage(walk, row, true);

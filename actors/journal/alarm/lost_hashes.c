@@ -68,6 +68,14 @@ lost_hashes_add(struct lost_hashes *self, uint64_t digest, uint64_t at_ns)
     self->is_unsaved = true;
 }
 
+void
+lost_hashes_add_all(struct lost_hashes *self, const struct lost_hashes *more)
+{
+    for (const struct lost_content *content = more->table; content; content = content->hh.next)
+        add(self, content->record);
+    self->is_unsaved = true;
+}
+
 uint64_t
 lost_hashes_time(const struct lost_hashes *self, uint64_t digest)
 {

@@ -3,7 +3,7 @@
 
 /*
  * lost_hashes - a table of contents that a watched folder has lost, each with the time of its loss. The
- * alarm (alarm.h) has one for overwritten files, and one for removed ones.
+ * alarm (alarm.h) has one each for overwritten files, removed ones, and an accepted loss.
  *
  * Only its content tells that a file is back. Its modification time cannot: ransomware that keeps the
  * times would seem to undo its attack with a second pass, and the photos of a camera whose clock is
@@ -27,6 +27,7 @@ void lost_hashes_clear(struct lost_hashes *);
 size_t lost_hashes_count(const struct lost_hashes *);
 
 void lost_hashes_add(struct lost_hashes *, uint64_t digest, uint64_t at_ns); /* one more file */
+void lost_hashes_add_all(struct lost_hashes *, const struct lost_hashes *more);
 /* Return when the last file with this content was lost; or 0 if the table has none. */
 uint64_t lost_hashes_time(const struct lost_hashes *, uint64_t digest);
 void lost_hashes_take(struct lost_hashes *, uint64_t digest); /* one file less; there must be one */

@@ -19,6 +19,7 @@
 #define SAVED "census:"
 #define OVERWRITTEN "census-overwritten:"
 #define REMOVED "census-removed:"
+#define ACCEPTED "census-accepted:"
 #define TAKEN "folder:census:"
 
 static const struct {
@@ -123,6 +124,8 @@ save_bursts(struct journal *journal, struct alarm *self)
     }
     if (self->removed.is_unsaved)
         save_hashes(journal, self, REMOVED, &self->removed);
+    if (self->accepted.is_unsaved)
+        save_hashes(journal, self, ACCEPTED, &self->accepted);
 }
 
 void
@@ -156,7 +159,7 @@ alarm_save(struct journal *journal, struct alarm *self)
     bytes_add(&saved, bytes_view(&self->taken.directories));
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
     journal_note_folder_number(journal, TAKEN, self->path, self->head.taken_ns);
-    self->overwritten.is_unsaved = self->removed.is_unsaved = true;
+    self->overwritten.is_unsaved = self->removed.is_unsaved = self->accepted.is_unsaved = true;
     save_bursts(journal, self);
     bytes_free(&saved);
     free(name);
@@ -199,6 +202,7 @@ load(struct journal *journal, struct alarm *self)
     alarm_load_bursts(journal, self);
     load_hashes(journal, self, OVERWRITTEN, &self->overwritten);
     load_hashes(journal, self, REMOVED, &self->removed);
+    load_hashes(journal, self, ACCEPTED, &self->accepted);
     self->has_unsearched_removals = true;
     self->is_loaded = true;
     bytes_free(&saved);

@@ -29,7 +29,7 @@ alarm_clear(struct alarm *self)
     *self = (struct alarm){ self->next, self->path, .excludes = self->excludes,
         .excludes_digest = self->excludes_digest, .is_loaded = self->is_loaded,
         .large_ms = self->large_ms, .changed_seq = self->changed_seq,
-        .saved_bursts = self->saved_bursts };
+        .saved_bursts = self->saved_bursts, .accepted = self->accepted };
 }
 
 bool

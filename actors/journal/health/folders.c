@@ -160,7 +160,7 @@ review_alarm(struct journal *self, struct watched_folder *folder)
 static void
 accept_loss(struct journal *self, const struct watched_folder *folder)
 {
-    alarm_forget(self, folder->alarm);
+    alarm_accept(self, folder->alarm);
     findings_mark_unsaved(self);
     limits_follow_alarms(self);
 }
@@ -478,6 +478,8 @@ follow_alarm(struct journal *self, struct watched_folder *folder,
         alarm_begin(self, folder->alarm);
         return;
     }
+    if (m->is_current && m->accepted == folder->accepts)
+        alarm_note_current(folder->alarm);
     if (m->has_compared && m->accepted == folder->accepts &&
         alarm_lost_files(self, folder->alarm) == 0)
         alarm_renew_snapshot(folder->alarm, false);

@@ -430,12 +430,8 @@ warn_of_late_time(const struct restore *self, struct removals_left left)
 
 /*
  * An alarm can outlast its undo: a log may grow again before the watcher has seen it back, and an attack
- * in several passes may have overwritten its own files. But the loss must not be accepted before the
- * watcher has sent the files:
- *
- *     1. The primary is full, so its copy still has the damage. The user accepts that as the folder.
- *     2. She makes room, and the restored files replace the damaged ones. That raises a new alarm.
- *     3. Its undo brings the damage back.
+ * in several passes may have overwritten its own files. But until the watcher has sent the restored
+ * files, the alarm holds their only other copies, so we do not advise the user to end it.
  */
 static void
 explain_lasting_alarm(const struct restore *self)

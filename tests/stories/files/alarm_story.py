@@ -17,7 +17,7 @@ from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, u
 from support.buckets import primary_in_bucket
 from support.cluster import in_cluster, with_worker
 from support.encryption import configure as encrypt
-from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, stopped, watching, whole_list
+from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, start_watcher, stopped, watching, whole_list
 from support.health import ends_ok, expect, problems
 from support.redirects import extensions, rule
 from support.trees import URI, make, serve
@@ -759,6 +759,30 @@ def test_an_attack_gets_its_own_time_after_two_clearings_out(site):
     assert second == old and files(site) == before
     site.knarr("folder", "accept", "source", "--yes")
     stays_ok(site)
+
+
+@pytest.mark.parametrize("is_attacked_again", [False, True])
+def test_an_acceptance_covers_an_undo_that_the_watcher_has_not_sent_but_no_new_attack(site, is_attacked_again):
+    make(site, OLD)
+    serve(site, keeping(site), knarr=folder(site, external=True))
+    watcher = start_watcher(site)
+    until(lambda: site.run("wait").returncode == 0, "the first copy")
+    await_ok(site)
+    make(site, NEW)
+    site.in_sync()
+    encrypt_in_place(site, [*OLD, *NEW])
+    words = printed(site)
+    watcher.terminate()
+    watcher.wait()
+    site.knarr(*words)
+    site.knarr("folder", "accept", "source", "--yes")
+    if is_attacked_again:
+        make(site, {name: os.urandom(8) for name in OLD})
+    site.stop()
+    site.start()
+    start_watcher(site)
+    until(lambda: site.run("wait").returncode == 0, "the watcher has sent the files")
+    assert ("folder_lost_files" in problems(site)) == is_attacked_again
 
 
 # ---- moves between two folders

@@ -101,7 +101,7 @@ def test_after_an_attack_that_fills_the_backup_the_advice_leads_to_the_files_and
 
 @pytest.mark.parametrize("full", ["primary", "both", "shared"])
 def test_after_an_undo_with_a_full_primary_the_advice_leads_to_ok(site, full):
-    """The alarm stays until the watcher can send the files. To accept the loss would make the next alarm undo the undo."""
+    """The alarm stays until the watcher can send the files. Meanwhile it holds their only other copies."""
     with Mounted(site, "data", 24 * MIB) as primary, Mounted(site, "far", 2 * MIB if full == "both" else 8 * MIB):
         prune = begin(site, place="data/far" if full == "shared" else "far") + "0s --yes"
         attack(site)
@@ -122,6 +122,24 @@ def test_after_an_undo_with_a_full_primary_the_advice_leads_to_ok(site, full):
         until(lambda: "folder_lost_files" not in problems(site), "the alarm ends")
         make_room_as_advised(site)
         assert site.run("cat", URI + "/0.jpg").stdout == PHOTOS["0.jpg"]
+
+
+@pytest.mark.slow
+def test_files_that_were_restored_before_the_loss_was_accepted_raise_no_second_alarm(site):
+    """Primary and backup share a disk that cannot grow, so only a prune makes room, and the alarm forbids that."""
+    with Mounted(site, "data", 24 * MIB) as primary:
+        prune = begin(site, place="data/far") + "0s --yes"
+        attack(site)
+        site.in_sync()
+        primary.fill()
+        run(site, verdict(site)["items"][0]["commands"][0])
+        expect(site, "folder_failing", URI, "no space left")
+        site.knarr("folder", "accept", "source", "--yes")
+        run(site, prune)
+        primary.empty()
+        site.in_sync()
+        assert site.run("cat", URI + "/0.jpg").stdout == PHOTOS["0.jpg"]
+        assert "folder_lost_files" not in problems(site)
 
 
 @pytest.mark.parametrize("how", ["disk", WORKER])
