@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(knarr VERSION 1.1.0 LANGUAGES C
+project(knarr VERSION 1.2.0 LANGUAGES C
         DESCRIPTION "Multi-write storage: one primary, any number of named backups")
 
 # Sizes of files, offsets and times must have 64 bits, also in size_t and long.

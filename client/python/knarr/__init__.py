@@ -11,4 +11,4 @@ from .connection import CursorExpired, Error
 from .files import Receipt
 
 __all__ = ["Change", "Client", "CursorExpired", "Entry", "Error", "Receipt"]
-__version__ = "1.1.0"
+__version__ = "1.2.0"

@@ -21,11 +21,12 @@ import pytest
 from support import ROOT, backup, content_of, damage, document, has, replace
 from support.folders import watching
 from support.gateway import ask, await_gateway
-from support.trees import URI
+from support.trees import URI, make
 
 RELEASES = pathlib.Path(__file__).parent / "releases"
 FILES = {"kept.txt": "second", "moved/größe.txt": "renamed", "far.pdf": "redirected"}
 LATE = {"late.txt": "not on the paused backup"}
+PHOTO = "a line of a large file\n" * 4000  # since 1.2, the primary has only a placeholder of it
 
 of_each_release = pytest.mark.parametrize("release", sorted(path.name for path in RELEASES.glob("*")))
 of_each_kind = pytest.mark.parametrize("kind", ["plain", "encrypted"])
@@ -50,8 +51,17 @@ def tar(site, *words):
 # ---- a new record ----------------------------------------------------------------------------------
 
 
+def leave_a_placeholder(site):
+    """The folder itself cannot stay, because its path would not be right in a later story."""
+    make(site, {"photo": PHOTO.encode()})
+    os.setxattr(site.path("source/photo"), "user.rating", b"5")
+    site.knarr("folder", "add", "source", URI, "--no-copy")
+    site.in_sync()
+    site.knarr("folder", "remove", "source")
+
+
 def work_until_a_crash(site, kind):
-    """Leave versions, a redirected file, a user's key, a paused backup that lags, and changes in the logs."""
+    """Leave versions, a redirected file, a placeholder, a user's key, a paused backup that lags, and changes in the logs."""
     agfs = {"knarr": {"journal_segment_bytes": 1 << 20},
             "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["a", "b"]}],
             "backups": {"items": [backup("a", "./a", keep_days=3650), backup("b", "./b", encryption={"enabled": False})]}}
@@ -64,7 +74,7 @@ def work_until_a_crash(site, kind):
         site.write(ROOT + name.replace("moved", "old"), content, "--wait")
     site.knarr("mv", ROOT + "old", ROOT + "moved")
     replace(site.path("keys/ann"), site.knarr("access", "add", "ann").strip())
-    site.in_sync()
+    leave_a_placeholder(site)
     site.knarr("backup", "pause", "b")
     site.knarr("rm", ROOT + "gone")
     for name, content in LATE.items():
@@ -114,12 +124,18 @@ def test_the_advice_for_an_earlier_command_has_no_later_option(site):
     assert b"remedy: knarr verify --repair" in (page := damage.ask(site, "VERIFY", 1, 1, "", "")[1][0]) and b"--on" not in page
 
 
-def check_files_and_go_on(site):
+def check_files_and_go_on(site, release):
     key = {"X-API-Key": content_of(site.path("keys/ann")).decode()}
     for name, content in {**FILES, **LATE}.items():
         assert ask(await_gateway(site), "GET", "/api/v1/content/read", query={"uri": ROOT + name}, headers=key).result() == content
     site.refused("read", ROOT + "gone")
     site.in_sync()
+    if release not in ("1.0", "1.1"):
+        os.mkdir(site.path("source"))
+        assert site.knarr("read", URI + "/photo") == PHOTO
+        site.knarr("folder", "add", "source", URI, "--no-copy")
+        site.knarr("restore", "source")
+        assert os.getxattr(site.path("source/photo"), "user.rating") == b"5"
     site.knarr("verify", "--content")
     site.knarr("drill", "--all")
     has(site.knarr("versions", ROOT + "kept.txt"), " 5  a")
@@ -135,7 +151,7 @@ def test_the_server_starts_after_the_crash_of_a_release(site, release, kind):
     site.start()
     assert site.status("b")["state"] == "paused"
     site.knarr("backup", "resume", "b")
-    check_files_and_go_on(site)
+    check_files_and_go_on(site, release)
 
 
 @of_each_release
@@ -145,4 +161,4 @@ def test_the_backups_of_a_release_bring_the_primary_back(site, release, kind):
     shutil.rmtree(site.path("data"))
     site.knarr("recover")
     site.start()
-    check_files_and_go_on(site)
+    check_files_and_go_on(site, release)
