@@ -84,7 +84,8 @@ def test_deleted_directories_come_back_from_the_backup_and_inherit_no_acl(site):
 def test_a_mistaken_chown_and_setfacl_are_undone(site):
     before = watch_a_share(site)
     words = [source(site), "--at", moment(site)]
-    make(site, {"drop/log": b"one\ntwo\n"})
+    with open(source(site, "drop/log"), "r+b") as log:  # in a sticky directory, fs.protected_regular forbids O_CREAT
+        log.write(b"one\ntwo\n")
     subprocess.run(["chown", "-hR", "%d:%d" % (EVE, EVE), source(site)], check=True)
     set_acl(source(site, "bob/notes"), ONLY_BOB)
     os.setxattr(source(site, "team/plan"), "user.later", b"x")
