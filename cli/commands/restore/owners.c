@@ -97,10 +97,11 @@ restore_parse_metadata(const struct restore *self, const struct knarr_entry *ent
 
 /* ---- a version without lines ----------------------------------------------------------------- */
 
-static void
-note_acl(struct job *self, const struct acl *acl)
+/* Return the rights that the group has, and others lack. */
+static mode_t
+group_privileges(mode_t mode)
 {
-    self->doubted_rights |= self->metadata.mode & ~acl_narrow(acl, self->metadata.mode);
+    return mode & S_IRWXG & ~(mode << 3);
 }
 
 static bool
@@ -111,7 +112,7 @@ compare_later_version(void *job, const struct earlier_entry *later)
 
     self->metadata.is_known =
         later->exists && later->since_ns == self->earlier->since_ns && !later->is_unsure;
-    note_acl(self, &found.access);
+    self->doubted_rights |= self->metadata.mode & ~acl_narrow(&found.access, self->metadata.mode);
     self->has_later_group = later->exists && found.is_known;
     self->later_group = found.owners[PRINCIPAL_GROUP].id;
     metadata_fini(&found);
@@ -148,14 +149,15 @@ job_load_metadata(struct job *self)
         check_early_version(self);
 }
 
-static void
-note_local_acl(struct job *self, int fd, const char *xattr)
+static mode_t
+denied_by_local_acl(mode_t mode, int fd, const char *xattr)
 {
     struct acl acl = { NULL, 0 };
+    const mode_t denied =
+        fd >= 0 && acl_read(&acl, fd, xattr) == 0 ? mode & ~acl_narrow(&acl, mode) : 0;
 
-    if (fd >= 0 && acl_read(&acl, fd, xattr) == 0)
-        note_acl(self, &acl);
     acl_fini(&acl);
+    return denied;
 }
 
 static int
@@ -171,8 +173,8 @@ guess_mode(struct job *self, int directory, const struct stat *parent)
     const int replaced = self->is_occupied ? open_existing(self) : -1;
     mode_t *mode = &self->metadata.mode;
 
-    note_local_acl(self, directory, ACL_DEFAULT_XATTR);
-    note_local_acl(self, replaced, ACL_ACCESS_XATTR);
+    self->doubted_rights |= denied_by_local_acl(*mode, directory, ACL_DEFAULT_XATTR) |
+        denied_by_local_acl(*mode, replaced, ACL_ACCESS_XATTR);
     if (replaced >= 0)
         close(replaced);
     *mode &= ~self->doubted_rights;
@@ -192,10 +194,8 @@ add_case(const struct job *self, struct cases *cases)
 static void
 note_group(struct job *self, gid_t likely)
 {
-    const mode_t mode = self->metadata.mode;
-
     if (likely != self->metadata.owners[PRINCIPAL_GROUP].id)
-        self->doubted_rights |= mode & S_IRWXG & ~(mode << 3);
+        self->doubted_rights |= group_privileges(self->metadata.mode);
 }
 
 static void
@@ -282,12 +282,36 @@ struct comparison {
     int error;
 };
 
+/*
+ * Return the rights of an unknown version that the existing entry lacks, and must not get, because we
+ * may have taken them away ourselves. Otherwise:
+ *
+ *     1. A file has the group of a team, and the mode 0660. It is deleted.
+ *     2. Root's restore gives it the group of the top, and therefore the mode 0600.
+ *     3. Root repeats the command, which sets the mode back, and so lets that group in.
+ *
+ * Test: test_a_repeated_restore_does_not_widen_what_it_has_narrowed in restore_owners_story.py.
+ */
+static mode_t
+withheld_rights(const struct job *self)
+{
+    const struct stat *found = &self->existing.found;
+    const int directory = local_open_parent(self->local);
+    mode_t doubted = denied_by_local_acl(self->metadata.mode, directory, ACL_DEFAULT_XATTR);
+
+    if (directory >= 0)
+        close(directory);
+    if (!self->has_later_group || self->later_group != found->st_gid)
+        doubted |= group_privileges(self->metadata.mode);
+    return doubted & ~found->st_mode;
+}
+
 /* An unknown version changes only the permission bits. */
 static struct metadata
 guess_for_existing(const struct job *self, const struct metadata *found)
 {
-    const mode_t rights =
-        self->metadata.mode & ACCESSPERMS & ~(found->access.count > 0 ? 0 : self->doubted_rights);
+    const mode_t doubted = found->access.count > 0 ? 0 : self->doubted_rights;
+    const mode_t rights = self->metadata.mode & ACCESSPERMS & ~doubted & ~withheld_rights(self);
     struct metadata wanted = *found;
 
     wanted.mode = (found->mode & ~(mode_t) ACCESSPERMS) | rights;
@@ -445,6 +469,8 @@ job_update_metadata(struct job *self)
     struct comparison both;
     int fd;
 
+    if (!self->metadata.is_known && withheld_rights(self))
+        add_case(self, &self->restore->folder.owners.narrowed);
     if (!ask(self, metadata_differs))
         return UPDATE_NEEDLESS;
     if (job_is_exposed(self, -1) && job_would_widen(self))

@@ -57,6 +57,9 @@ class Client:
     def mode(self, name, lines="", mode=0o644):
         self.change("MODE", uri(name), mode, CONFIGURED, 0, 0, 0, lines.encode())
 
+    def remove(self, name):
+        self.change("DELETE", uri(name), 1, CONFIGURED, 0, 0)
+
     def move(self, name, to):
         self.change("MOVE", uri(name), uri(to), CONFIGURED, 0, 0)
 

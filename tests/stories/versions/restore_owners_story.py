@@ -258,6 +258,38 @@ def test_versions_without_an_owner_are_guessed_narrowly(site):
           "ledger": (0, 7, "0o100600"), "drop": (0, 7, "0o41777"), "lasted": (0, 7, "0o100600")})
 
 
+def test_a_repeated_restore_does_not_widen_what_it_has_narrowed(site):
+    """Only a version that has lasted until the upgrade tells us its group."""
+    all_but_eve = "u::rwx,u:%d:---,g::r-x,m::r-x,o::r-x" % EVE
+    watcher = scripted(site)
+    watcher.make("team")
+    watcher.make("team/deep")
+    watcher.mode("team/deep", mode=0o770)
+    watcher.make("hidden")
+    for name, mode in ("team/deleted", 0o660), ("team/lasted", 0o660), ("team/present", 0o660), ("hidden/deleted", 0o644):
+        watcher.write(name, b"x", mode=mode)
+    before = moment_without_watcher(site)
+    for name in "team/deep", "team/deleted", "hidden/deleted":
+        watcher.remove(name)
+    for name, mode in ("team", 0o755), ("team/lasted", 0o660), ("team/present", 0o660):
+        watcher.mode(name, "knarr.group: 33\n", mode)
+    watcher.mode("hidden", "knarr.default-acl: %s\n" % all_but_eve, 0o755)
+    watcher.mode("", "knarr.usual-owner: 0(root)\nknarr.usual-group: 7\n", 0o755)
+    moment_without_watcher(site)
+    make(site, {"team/present": b"x"})
+    os.mkdir(source(site, "hidden"))
+    set_acl(source(site, "hidden"), all_but_eve, DEFAULT)
+    give(source(site, "team/present"), 0, 33, mode=0o600)
+    give(source(site, "team"), 0, 33)
+    give(source(site), 0, 7)
+    expected = {"team/deep": (7, "0o40700"), "team/deleted": (7, "0o100600"), "team/lasted": (7, "0o100600"),
+                "team/present": (33, "0o100660"), "hidden/deleted": (0, "0o100600")}
+    for _ in range(2):
+        said = restore(site, source(site), "--at", before, "--overwrite", "--yes")
+        same({name: metadata_of(source(site, name))[1:3] for name in expected}, expected)
+        has(said, "and 3 more: no group, ACL or sticky bit is stored")
+
+
 def test_a_private_file_of_an_unknown_owner_never_goes_to_its_directorys_owner(site):
     watcher = scripted(site)
     watcher.make("bob")
