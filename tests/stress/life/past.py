@@ -75,10 +75,10 @@ def has_only_fair_doubts(life, mark, text):
 
 
 def may_be_thinned(life, mark):
-    """Returns the entries of the folder that have changed so often that their version may not have outlasted a night."""
+    """Returns the paths that have changed so often that their version may not have outlasted a night."""
     later = life.done[mark.steps:]
     has_night = any(step[0] in DAYS for step in later)
-    return {path for path in mark.metadata if has_night and count_changes(later, path) > DAILY_VERSIONS}
+    return {path for path in {*mark.metadata, *mark.model.files} if has_night and count_changes(later, path) > DAILY_VERSIONS}
 
 
 def is_right_or_says_so(life, mark, result, found, differences):
