@@ -31,7 +31,7 @@ struct past_rows {
 struct past_version {
     const struct message_item *row; /* a file or a directory; NULL: the path did not exist */
     size_t backup;                  /* the index of the backup with that row */
-    bool has_gap;                   /* the path may have had a version that no backup has seen */
+    bool has_gap;                   /* the path may have had a version that no backup has */
     bool is_certain;                /* right even if the time is not covered */
     uint64_t witnesses; /* a bit for each backup with the same content, mode and attributes */
 };

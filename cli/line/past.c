@@ -279,7 +279,7 @@ void
 past_note_gap(const char *name)
 {
     if (text_set_add(&past.gaps, name))
-        call_failed("%s may have had a version at that time that no backup has seen", name);
+        call_failed("%s may have had a version at that time that no backup has", name);
 }
 
 enum knarr_outcome

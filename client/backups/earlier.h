@@ -45,7 +45,7 @@ struct earlier_entry {
     struct view row;            /* opaque: tells the server which version earlier_get() wants */
     uint64_t since_ns;          /* when this version, or the absence, began */
     /*
-     * `has_gap`: this version may have been followed by one that no backup has seen.
+     * `has_gap`: this version may have been followed by one that no backup has.
      * `has_hash`: the content has the listing's `hash`.
      * `is_excluded`: rules keep the file from all backups that were asked.
      * `is_unvouched`: a worker or a bucket may have forged this version.

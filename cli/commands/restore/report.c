@@ -295,7 +295,7 @@ restore_report_doubt(struct restore *self, const struct earlier_entry *earlier, 
         past_note_gap(name);
     print_line(self, earlier->path,
         (struct line){ SUMMARY_DOUBTED, NULL, "",
-            " may have had a version at that time that no backup has seen", .is_only_listed = true,
+            " may have had a version at that time that no backup has", .is_only_listed = true,
             .has_bare_sample = true });
     free(name);
 }
