@@ -151,7 +151,7 @@ class Rescue:
             if not advice:
                 return
             self.run(advice[0].words)
-        needs_a_time = self.twist == "slow" and "Restore them with a later time" in self.outputs[-1]
+        needs_a_time = self.twist == "slow" and "Restore your own with a later time" in self.outputs[-1]
         if all(map(self.is_backed_up, self.victims)) and not needs_a_time:
             self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
         self.real.knarr(*advice[-1].words, "--yes")
