@@ -81,7 +81,7 @@ def test_the_other_backups_go_on_and_a_watched_folder_destroys_nothing(old):
     with after_a_fire(old, backup("nas", old.path("nas")), knarr={"folders": folders}) as region:
         replace(old.path("photos/1.jpg"), "")
         said = region.knarr(*region.command, "eu", "--yes")
-        has(said, "knarr get -r viking://resources/photos ")
+        has(said, "knarr restore " + old.path("photos"))
         assert "paused" not in said and "prune" not in said, said
         region.start()
         region.write("later", "x", "--wait")
