@@ -400,9 +400,12 @@ planned_check_change(const char *call, const char *path)
         strcmp(call, "link") == 0 || strcmp(call, "PUT") == 0;
     const bool is_clients_file =
         strstr(path, SIM_PREFIX "/") && !strstr(path, "/.") && strrchr(path, '/')[1] != '\0';
+    /* The promotion's checkpoint may find that an earlier sync has failed. The next start replays. */
+    const bool is_between_tries = self->stage == ASKING && sim_now_ns() < self->began_ns;
 
     /* After a loss, a manifest may have unfinished rows, and a disk rewrites their files to be safe. */
-    if (self->is_at_rest && is_content && is_clients_file && world->promotions.after_loss == 0)
+    if (self->is_at_rest && !is_between_tries && is_content && is_clients_file &&
+        world->promotions.after_loss == 0)
         world_fail("content moved", "no file has changed since the promotion, but: %s %s", call,
             path);
 }

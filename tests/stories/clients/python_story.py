@@ -80,7 +80,8 @@ def test_the_newest_setuptools_builds_the_client_and_deprecates_nothing(site):
     if not newest:
         raise LeftOut("needs PyPI")
     copy_sources(site)
-    done = subprocess.run([sys.executable, "-c", "from setuptools import build_meta; build_meta.build_wheel('..')"],
+    # Without -S, setuptools would prefer Debian's older libraries to its own.
+    done = subprocess.run([sys.executable, "-S", "-c", "from setuptools import build_meta; build_meta.build_wheel('..')"],
                           cwd=site.path("source"), env={"PYTHONPATH": newest}, capture_output=True, text=True)
     assert done.returncode == 0 and not re.search("SetuptoolsDeprecationWarning|Experimental", done.stderr), done.stderr
     with zipfile.ZipFile(site.path("knarr-%s-py3-none-any.whl" % knarr.__version__)) as wheel:
