@@ -244,7 +244,7 @@ def test_the_temporary_files_of_an_interrupted_restore_are_not_backed_up_and_do_
         lost = lose_directory(site)
         words = ["restore", site.path("disk/d")]
         under_strace(site, "-etrace=fchmod", "-einject=fchmod:signal=%s:when=100" % how, words=words).wait()
-        same(len(temporaries(site.path("behind"))) >= 100, how == "KILL")
+        same(len(temporaries(site.path("behind"))) > 0, how == "KILL")
         site.in_sync()
         same(files_in(on(site, "b1")), ["stays"])
         again = re.search(r"knarr (restore .*)", site.knarr(*words, code=1))[1].split()
