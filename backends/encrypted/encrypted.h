@@ -67,4 +67,7 @@ void attributes_encrypt(struct keys *, const char *owner, struct attributes *);
 void attributes_decrypt(struct keys *, const char *owner, struct attributes *);
 bool attributes_are_encrypted(struct view);
 
+/* Return true if a file of that many plain bytes has this size in one of the layouts. Needs no key. */
+bool encrypted_size_fits(uint64_t stored_bytes, uint64_t plain_bytes);
+
 #endif

@@ -80,6 +80,13 @@ inner_size(const struct backend *self, const struct change *change)
     return cipher_encrypted_size(layout_of(self, change->size), change->size);
 }
 
+bool
+encrypted_size_fits(uint64_t stored_bytes, uint64_t plain_bytes)
+{
+    return stored_bytes == cipher_encrypted_size(LAYOUT_WHOLE, plain_bytes) ||
+        stored_bytes == cipher_encrypted_size(LAYOUT_SEGMENTS, plain_bytes);
+}
+
 /* One piece for the cipher of a draft. */
 struct conversion {
     struct draft *draft;

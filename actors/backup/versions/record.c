@@ -10,6 +10,7 @@
 #include "actors/backup/progress/progress.h"
 #include "actors/backup/redirect/target.h"
 #include "actors/manifest/query.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
 #include "base/names/object.h"
 
@@ -391,8 +392,14 @@ record_has_lookalike(const struct job *job, const struct entry *entry)
 }
 
 /*
- * We cannot tell an encrypted file's row from its bytes, but its time shows the row. And a file
- * with a torn tail still has the earlier versions of its chain.
+ * We cannot tell an encrypted file's row from its bytes, but its time and size show the row. And a
+ * file with a torn tail still has the earlier versions of its chain. If the time alone were enough:
+ *
+ *     1. Our copy of /a is truncated, but keeps its time. A client renames /a to /b.
+ *     2. We take the rest for the whole file, record its hash, and copy it to /b.
+ *     3. No scan ever finds that copy damaged.
+ *
+ * Test: a_rename_does_not_take_a_truncated_encrypted_copy_for_the_file, in renames_story.py.
  *
  * New keys may have given that change several rows, each with its own hash. We take the first one,
  * because that is the hash by which the file's name before a rename looks for the content.
@@ -410,7 +417,7 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
         if (found_seq != UNKNOWN_SEQ && (!is_encrypted || old.row.seq != found_seq))
             break;
         if (is_encrypted && has_time_of(entry, &old.row) && old.row.hash.length > 0 &&
-            old.row.size < entry->size)
+            encrypted_size_fits(entry->size, old.row.size))
             copy_identify(found, old.row.hash);
         if (found->chain == 0 || copy_has(found, old.row.hash))
             copy_join_chain(found, old.row.chain);

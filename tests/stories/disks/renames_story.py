@@ -111,3 +111,20 @@ def test_a_new_file_is_not_linked_to_a_rotten_copy(site):
     rot(at(site, "b", "first/file"))
     site.knarr("put", "-r", "source", "second", "--wait")
     assert content_of(at(site, "b", "second/file")) == CONTENT
+
+
+def test_a_rename_does_not_take_a_truncated_encrypted_copy_for_the_file(site):
+    """The backup cannot decrypt the copy, and its time is still right."""
+    begin(site, is_encrypted=True)
+    put(site, "a", b"a few bytes")
+    site.in_sync()
+    whole = os.stat(at(site, "b", "a"))
+    os.truncate(at(site, "b", "a"), whole.st_size - 10)
+    os.utime(at(site, "b", "a"), ns=(whole.st_atime_ns, whole.st_mtime_ns))
+    site.knarr("backup", "pause", "b")
+    site.knarr("mv", "a", "c")
+    site.knarr("chmod", "600", "c")  # puts the new name behind the tombstone
+    site.knarr("backup", "resume", "b")
+    site.in_sync()
+    same(os.path.getsize(at(site, "b", "c")), whole.st_size)
+    site.knarr("drill", "--all")
