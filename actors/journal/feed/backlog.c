@@ -208,7 +208,6 @@ count_failed(void *context, const struct catalog_failed *failed)
 {
     const struct count *count = context;
     struct backlog *backlog = &count->journal->feeds->at[count->backup].backlog;
-    char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
     uint64_t supply_ns;
 
@@ -226,7 +225,7 @@ count_failed(void *context, const struct catalog_failed *failed)
     if (failed->is_refused)
         backlog->refused++;
     note_oldest(backlog, failed->path, failed->since_ns);
-    catalog_row_get(count->journal->catalog, strcpy(path, failed->path), &row);
+    catalog_row_get(count->journal->catalog, failed->path, &row);
     supply_ns = failed->failures == 0 ? find_supply_ns(count->journal, count->backup, &row) : 0;
     note_lag(backlog, failed->since_ns, supply_ns);
     if (supply_ns != FOLDER_IS_ABSENT && !feed_excludes(count->journal, count->backup, &row))

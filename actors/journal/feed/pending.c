@@ -79,12 +79,11 @@ static bool
 find_transient_failure(void *context, const struct catalog_failed *failed)
 {
     struct failure_search *search = context;
-    char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
     if (failed->failures > 0)
         search->is_found = !failed->is_refused && !failed->is_quarantined;
-    else if (catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row))
+    else if (catalog_row_get(search->journal->catalog, failed->path, &row))
         search->is_found = row.is_placeholder && feed_expects_holder(search->journal, &row);
     return !search->is_found;
 }

@@ -84,12 +84,11 @@ visit_if_kept(void *context, const struct catalog_failed *failed)
 {
     const struct kept_search *search = context;
     struct journal *self = search->journal;
-    char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
-    if (catalog_row_get(self->catalog, strcpy(path, failed->path), &row) && row.is_placeholder &&
+    if (catalog_row_get(self->catalog, failed->path, &row) && row.is_placeholder &&
         !feed_needs_real_copy(self, &row) && feed_excludes(self, search->backup, &row))
-        search->visit(search->context, path);
+        search->visit(search->context, row.path);
     return true;
 }
 

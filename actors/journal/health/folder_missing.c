@@ -83,13 +83,12 @@ static bool
 add_if_awaited(void *context, const struct catalog_failed *failed)
 {
     const struct missing_search *search = context;
-    char path[PATH_BYTES_MAX + 1];
     struct catalog_row row;
 
-    if (!catalog_row_get(search->journal->catalog, strcpy(path, failed->path), &row))
+    if (!catalog_row_get(search->journal->catalog, failed->path, &row))
         return true;
     if (row.is_placeholder && row.position == failed->position && failed->cause == CAUSE_DAMAGED)
-        add_missing(search, path);
+        add_missing(search, row.path);
     return add_if_misplaced(context, &row);
 }
 

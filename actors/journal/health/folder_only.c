@@ -59,16 +59,15 @@ count_failed(void *context, const struct catalog_failed *failed)
 {
     const struct search *search = context;
     struct journal *self = search->journal;
-    char path[PATH_BYTES_MAX + 1];
     struct catalog_failed other;
     struct catalog_row row;
 
-    if (!catalog_row_get(self->catalog, strcpy(path, failed->path), &row) ||
-        row.position > search->cursor || feed_excludes(self, search->backup, &row))
+    if (!catalog_row_get(self->catalog, failed->path, &row) || row.position > search->cursor ||
+        feed_excludes(self, search->backup, &row))
         return true;
     for (unsigned b = 0; b < search->backup; b++)
         if (!feed_excludes(self, b, &row) &&
-            catalog_failed_get(self->catalog, self->ids[b], path, &other))
+            catalog_failed_get(self->catalog, self->ids[b], row.path, &other))
             return true;
     return count_row(context, &row);
 }
