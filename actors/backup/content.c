@@ -735,7 +735,7 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
     manifest_find(&self->manifest, &wanted, 0, CANDIDATES_MAX, &found);
     catalog_items(self->manifest.index,
         &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
-    *outcome = REFUSED;
+    *outcome = job_defer(job, "waits for a copy of its content", report);
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
         if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
             path_overlaps(other.row.path, job->item.row.path) || job_may_replace(self, other.path))

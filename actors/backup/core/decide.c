@@ -481,13 +481,21 @@ decide_moved_without_prior(const struct moved_facts *f, bool may_lack_newer_file
 
 /* ---- redirected content -------------------------------------------------------------------- */
 
+/*
+ * A former target secures a renamed object even if the primary has the content again. Otherwise:
+ *
+ *     1. The COPY to the content file fails, and a repair recalls the file. A recall is not logged.
+ *     2. We store nothing, and the tombstone of the former name removes the object.
+ *     3. The server crashes. The catalog says again that we have the only copy.
+ *
+ * Test: a_former_target_secures_any_copy_in_its_bucket, in target_test.c.
+ */
 enum storing
 decide_storing(const struct row_facts *f, const struct storing_facts *found)
 {
     const bool can_fetch = !f->row->excluded && f->row->hash.length > 0;
     const bool is_unchanged_import = found->is_bucket && f->offer->released && f->row->seq == 0;
-    const bool may_be_renamed_import =
-        found->is_bucket && f->offer->released && found->is_at_any_path;
+    const bool may_be_renamed_import = found->is_bucket && found->is_at_any_path;
 
     if (found->has_right_file)
         return found->has_metadata || found->is_bucket || f->row->excluded ? STORE_USE_FILE

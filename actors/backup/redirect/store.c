@@ -256,7 +256,7 @@ search_files(struct job *job, struct search *search, struct report *report)
 
 /* ---- a new file ------------------------------------------------------------------------------ */
 
-/* Write the content from the cheapest source. */
+/* Write the content from the cheapest source. The server sends nothing for an excluded row. */
 static enum outcome
 write_content(struct job *job, const struct search *search, const struct existing_entry *here,
     struct report *report)
@@ -273,7 +273,9 @@ write_content(struct job *job, const struct search *search, const struct existin
         return DONE;
     if (job->offer.inlined)
         return content_write_inlined(job, report);
-    return content_reuse(job, &outcome, report) ? outcome : content_fetch(job, report);
+    if (content_reuse(job, &outcome, report) || row->excluded)
+        return outcome;
+    return content_fetch(job, report);
 }
 
 static void

@@ -269,10 +269,15 @@ a_former_target_secures_any_copy_in_its_bucket(void)
         { { .is_bucket = true, .is_at_any_path = true }, STORE_NEW_FILE },
     };
     const struct message_item row = { .seq = 5, .hash = view_of("hash"), .excluded = true };
-    const struct row_facts facts = { &row, .offer = &(struct message_offer){ .released = true } };
+    const struct row_facts released = { &row,
+        .offer = &(struct message_offer){ .released = true } };
+    const struct row_facts recalled = { &row,
+        .offer = &(struct message_offer){ .released = false } };
 
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        check(decide_storing(&facts, &rows[i].found) == rows[i].storing);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        check(decide_storing(&released, &rows[i].found) == rows[i].storing);
+        check(decide_storing(&recalled, &rows[i].found) == rows[i].storing);
+    }
 }
 
 static const struct test tests[] = {

@@ -105,7 +105,9 @@ def test_a_former_target_keeps_a_renamed_object_from_openviking_after_a_failed_c
     site.knarr("backup", "pause", "disk")
     refused, end_fault = refuse_copies(bucket, KEPT, b"AccessDenied")
     site.knarr("mv", ROOT + "a.zip", ROOT + "b.zip")
-    until(lambda: refused, "the copy fails")
+    until(lambda: site.run("backup", "retry") and len(refused) > 8, "the copy fails again and again")
+    assert "damaged" not in site.logged(), "the primary is not to blame"
+    assert objects(bucket.target, "openviking/default/resources/a.zip"), "the object stays under its former name"
     end_fault()
     until(lambda: site.run("backup", "retry") and site.status("store")["state"] == "idle", "the bucket has all")
     assert kept(bucket), objects(bucket.target, "")
