@@ -207,9 +207,30 @@ counts_as_version(struct backup *self, const char *path, const struct message_it
 }
 
 /*
+ * Return true if the row's content may lie in a prior without an item, and ask for the adoption.
+ * Until then, no other version has its place in the day for good. Otherwise:
+ *
+ *     1. A crash costs the day's first version the item of its prior.
+ *     2. We take the fourth version for the third, and review it only when its retention ends.
+ *     3. We adopt the first version, and so keep four.
+ *
+ * Test: a_version_without_an_item_takes_its_place_in_the_day, in backup_history_test.c.
+ */
+static bool
+awaits_adoption(struct backup *self, const struct message_item *row)
+{
+    if (self->expiry.has_adopted || row->kind != PUT ||
+        availability_of(&self->manifest, row) == CONTENT_AVAILABLE)
+        return false;
+    expiry_want_adoption(self);
+    return true;
+}
+
+/*
  * Return true if the version is one of the first or the last of its day, depending on `next`. If we
- * meet an end that is not durable yet, the answer `may_change`. A doubtful append displaces only
- * other doubtful ones, so we need to know the version's `own` availability.
+ * meet an end that is not durable yet, or a row that awaits the adoption, the answer `may_change`.
+ * A doubtful append displaces only other doubtful ones, so we need to know the version's `own`
+ * availability.
  *
  * Another version counts only once its end is durable. Otherwise:
  *
@@ -249,6 +270,8 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
         else if (counts_as_version(self, path, &other.row, row) &&
             availability_of(&self->manifest, &other.row) >= own)
             count++;
+        else if (awaits_adoption(self, &other.row))
+            *may_change = true;
     }
     item_fini(&other);
     return count < DAILY_VERSIONS;

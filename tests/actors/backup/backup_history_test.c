@@ -451,25 +451,62 @@ redirected_content_stays_for_the_retention(void)
     end_backup();
 }
 
-/* The session after a crash has finished all rows, but has ended before its adoption. */
+/* The row of this version of /b ends without content. */
 static void
-a_version_without_an_item_survives_a_later_session(void)
+fail_to_store(const char *content)
 {
-    begin();
-    check(offer_pulls(++position, "/b", "first"));
+    check(offer_pulls(++position, "/b", content));
     supply_content("wrong");
     check(result_of(position) != DONE);
-    change("/b", "new");
+}
+
+/* The session after a crash has finished all rows, but has ended before its adoption. */
+static void
+restart_with_unlisted_prior(const char *content)
+{
+    char *command = memory_print("mkdir -p .knarr-prior && "
+                                 "printf %s >.knarr-prior/$(printf %s | sha256sum | cut -c -64)",
+        content, content);
+
     tick();
     while (reported.saved < position)
         receive_report();
     stop_backup();
-    check(in_place("mkdir -p .knarr-prior && "
-                   "printf first >.knarr-prior/$(printf first | sha256sum | cut -c -64)"));
+    check(in_place(command));
     start_backup();
+    free(command);
+}
+
+static void
+a_version_without_an_item_survives_a_later_session(void)
+{
+    begin();
+    fail_to_store("first");
+    change("/b", "new");
+    restart_with_unlisted_prior("first");
     pass_days(2);
     check(has_oldest_version("/b", "first") && keeps("first"));
     end_backup();
+}
+
+/* See awaits_adoption(). The version is one of the day's first three, or one of its last three. */
+static void
+a_version_without_an_item_takes_its_place_in_the_day(void)
+{
+    static const char *const unlisted[] = { "a", "h" };
+
+    for (size_t i = 0; i < sizeof unlisted / sizeof *unlisted; i++) {
+        begin();
+        for (char content[] = "a"; *content <= 'j'; content[0]++)
+            if (*content == *unlisted[i])
+                fail_to_store(content);
+            else
+                change("/b", content);
+        restart_with_unlisted_prior(unlisted[i]);
+        pass_days(3);
+        check(keeps("a b c g h i"));
+        end_backup();
+    }
 }
 
 /* A row without content waits for the adoption, and so outlasts the later rows of its path. */
@@ -480,9 +517,7 @@ an_expired_tombstone_is_not_kept_again_behind_an_older_row(void)
     struct item last;
 
     begin_with_keep_days(1);
-    check(offer_pulls(++position, "/b", "first"));
-    supply_content("wrong");
-    check(result_of(position) != DONE);
+    fail_to_store("first");
     change("/b", "new");
     change("/b", NULL);
     again = row_at(position, "/b", REMOVE);
@@ -695,6 +730,8 @@ static const struct test tests[] = {
         an_unrecorded_version_may_look_like_the_recorded_copy },
     { "a version without an item survives a later session",
         a_version_without_an_item_survives_a_later_session },
+    { "a version without an item takes its place in the day",
+        a_version_without_an_item_takes_its_place_in_the_day },
     { "an expired tombstone is not kept again behind an older row",
         an_expired_tombstone_is_not_kept_again_behind_an_older_row },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
