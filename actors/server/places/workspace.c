@@ -111,9 +111,10 @@ workspace_open(struct workspace *workspace, const struct conf *conf, struct repo
 {
     enum outcome outcome;
 
-    workspace->directory = memory_print("%s/.knarr", conf->workspace);
-    workspace->lock = workspace->primary = -1;
-    workspace->run = clock_wall_ns() / 1000000000;
+    *workspace = (struct workspace){ .directory = memory_print("%s/.knarr", conf->workspace),
+        .lock = -1,
+        .primary = -1,
+        .run = clock_wall_ns() / 1000000000 };
     outcome = make_directories(workspace->directory, conf->workspace, &workspace->is_new, report);
     return outcome == DONE ? take_lock(workspace, conf->workspace, report) : outcome;
 }
