@@ -241,7 +241,7 @@ item_origin(const struct item *self)
 /*
  * Return true for the series of the recovery point, the present one, and those between them. A
  * backup may begin several series before it reaches its next point, and each of them confirms some
- * rows of the old point.
+ * rows of the old point. Before the first point, they count from the first series: see point_begin().
  */
 static bool
 is_since_recovery_point(uint64_t series, const struct message_segment *head)
@@ -249,7 +249,7 @@ is_since_recovery_point(uint64_t series, const struct message_segment *head)
     const uint64_t passes = (series - head->recovery_series) % (1 << PASS_BITS);
 
     return series == head->series || series == head->recovery_series ||
-        (head->recovery_ns > 0 &&
+        (head->recovery_series != 0 &&
             passes < (head->series - head->recovery_series) % (1 << PASS_BITS));
 }
 

@@ -279,6 +279,14 @@ point_after_jobs(struct backup *self, struct message_segment *head)
 /*
  * The recovery point of the last session stays, unless the place has been the primary since. In
  * that case clients have changed its files, and nobody has kept the old ones.
+ *
+ * Until the first point, the first series takes the place of the point's. Otherwise:
+ *
+ *     1. We store /a during the first fill, and acknowledge it.
+ *     2. The rules change, so a new series begins. The primary dies before /a has come again.
+ *     3. A recovery ignores the row of /a, although we have the only copy.
+ *
+ * Test: rows_count_through_new_series_before_the_first_point, in backup_test.c.
  */
 void
 point_begin(struct backup *self, const struct message_feed *m)
@@ -289,6 +297,8 @@ point_begin(struct backup *self, const struct message_feed *m)
         marker_was_primary_after(&self->claim->marker, head->recovery_seq)) {
         head->recovery_ns = 0;
         head->recovery_series = m->series; /* so the old rows no longer count */
+    } else if (head->recovery_series == 0) {
+        head->recovery_series = head->series;
     }
     self->point.saved = *head;
     self->point.saved.series = m->series;

@@ -695,7 +695,29 @@ large_awaited_files_begin_in_their_order(void)
     end_backup();
 }
 
+/* See point_begin(). The third series has brought neither file again. */
+static void
+rows_count_through_new_series_before_the_first_point(void)
+{
+    has_later_rows = true;
+    begin_backup();
+    for (uint64_t position = 2; position <= 3; position++) {
+        stop_backup();
+        offered_series++;
+        start_backup();
+        offer_file(position, position == 2 ? "/b" : "/c", "new", inlined);
+        check(result_of(position) == DONE);
+    }
+    check(reported.recovery_seq == 0);
+    check(manifest_has_valid_row("/a") && manifest_has_valid_row("/b"));
+    has_later_rows = false;
+    offered_series -= 2;
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "rows count through new series before the first point",
+        rows_count_through_new_series_before_the_first_point },
     { "a file that overtakes another one makes no recovery point",
         a_file_that_overtakes_another_one_makes_no_recovery_point },
     { "a state with a skipped change out of order is no recovery point",

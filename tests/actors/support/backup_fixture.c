@@ -283,24 +283,47 @@ in_place(const char *what)
     return is_true;
 }
 
-bool
-manifest_says(const char *path, uint64_t position, enum item_state state)
+/* Read a path's item from the place, and return the head. The caller must finish the item. */
+static struct message_segment
+read_item(const char *path, struct item *item)
 {
     struct blocking reader = { .kind = backend_kind_find("local") };
     struct manifest manifest = { .index = NULL };
-    struct item item = { .path = NULL };
-    bool is_equal;
+    struct message_segment head;
 
     check(reader.kind->open(&reader.backend,
               &(struct backend_args){ .name = "b1", .place = backup_directory, .is_reader = true },
               &report) == DONE);
     check(manifest_open(&manifest, reader, NULL, &report) == DONE);
-    is_equal = manifest_get(&manifest, path, &item) && item.row.position == position &&
-        item.row.state == state;
-    item_fini(&item);
+    manifest_get(&manifest, path, item);
+    head = manifest.head;
+    head.previous = view_of("");
     manifest_close(&manifest);
     reader.kind->close(&reader.backend);
+    return head;
+}
+
+bool
+manifest_says(const char *path, uint64_t position, enum item_state state)
+{
+    struct item item = { .path = NULL };
+    bool is_equal;
+
+    read_item(path, &item);
+    is_equal = item.path && item.row.position == position && item.row.state == state;
+    item_fini(&item);
     return is_equal;
+}
+
+bool
+manifest_has_valid_row(const char *path)
+{
+    struct item item = { .path = NULL };
+    const struct message_segment head = read_item(path, &item);
+    const bool is_valid = item.path && item_is_valid_row(&item, &head);
+
+    item_fini(&item);
+    return is_valid;
 }
 
 void

@@ -59,6 +59,7 @@ uint64_t count_bad_versions(void); /* with a scan */
 bool in_place(const char *what);
 /* The state that a start after a crash would find. */
 bool manifest_says(const char *path, uint64_t position, enum item_state state);
+bool manifest_has_valid_row(const char *path); /* a recovery would consider the row */
 /* Row 1 is the file /a with the content "old". */
 void begin_backup(void);
 void end_backup(void);
