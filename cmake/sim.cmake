@@ -8,7 +8,7 @@ target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load) # tests/sim/bucket/p
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=redirected_check) # tests/sim/checks/releases.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=manifest_write,--wrap=record_point,--wrap=point_note_offered) # tests/sim/past/ledger.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=point_note_saved) # tests/sim/checks/points.c
-target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotion_end,--wrap=scans_take_report) # tests/sim/promotions/planned.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotion_end,--wrap=scans_take_report,--wrap=job_change) # tests/sim/promotions/planned.c
 target_link_options(knarr-sim PRIVATE # tests/sim/runtime/restart.c
   -Wl,--wrap=sender_is_owner,--wrap=program_beside,--wrap=restart_execute)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=fault_reach) # tests/sim/scene.c

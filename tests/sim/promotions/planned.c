@@ -1,8 +1,11 @@
 #include "tests/sim/promotions/planned.h"
 
+#include "actors/backup/core/core.h"
 #include "actors/server/promotion.h"
 #include "actors/server/serve.h"
+#include "backends/encrypted/encrypted.h"
 #include "base/memory.h"
+#include "tests/sim/checks/inspect.h"
 #include "tests/sim/checks/trace.h"
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/promotions/roles.h"
@@ -12,6 +15,8 @@
 #include "tests/sim/runtime/mail.h"
 #include "tests/sim/world.h"
 #include "transport/verify.h"
+
+#include <sys/queue.h>
 
 #define NEVER UINT64_MAX
 #define SECOND_NS UINT64_C(1000000000)
@@ -393,6 +398,64 @@ planned_before_start(void)
 
 /* ---- no content moves ----------------------------------------------------------------------- */
 
+/*
+ * A primary stores no metadata lines, but an encrypted copy that has ordinary lines gets them, too,
+ * because a backup cannot split the text. So a former primary must add them to such a file. That
+ * sends no content, but a bucket copies the object onto itself, and a disk copies a file that has
+ * another hard link.
+ */
+struct relabeling {
+    const char *path;
+    LIST_ENTRY(relabeling) link;
+};
+
+static LIST_HEAD(, relabeling) relabelings; /* under way in this run */
+
+static bool
+sets_encrypted_metadata(const struct change *change)
+{
+    struct attributes plain;
+    struct keys *keys;
+
+    if (change->kind != CHMOD || !change->sets_attributes ||
+        !attributes_are_encrypted(change->attributes))
+        return false;
+    keys = inspect_keys();
+    attributes_fill(&plain, change->attributes);
+    attributes_decrypt(keys, change->path, &plain);
+    keys_free(&keys);
+    return attributes_have_metadata(attributes_view(&plain));
+}
+
+enum outcome __real_job_change(struct job *, struct change, struct report *);
+enum outcome __wrap_job_change(struct job *, struct change, struct report *);
+
+enum outcome
+__wrap_job_change(struct job *job, struct change change, struct report *report)
+{
+    struct relabeling relabeling = { .path = change.path };
+    enum outcome outcome;
+
+    if (!self->is_at_rest || !row_precedes_demotion(&job->facts) ||
+        !sets_encrypted_metadata(&change))
+        return __real_job_change(job, change, report);
+    LIST_INSERT_HEAD(&relabelings, &relabeling, link);
+    outcome = __real_job_change(job, change, report);
+    LIST_REMOVE(&relabeling, link);
+    return outcome;
+}
+
+static bool
+is_relabeling(const char *path_or_url)
+{
+    const char *path = strstr(path_or_url, SIM_PREFIX "/");
+
+    for (struct relabeling *r = LIST_FIRST(&relabelings); r; r = LIST_NEXT(r, link))
+        if (view_is((struct view){ path, strcspn(path, "?") }, r->path))
+            return true;
+    return false;
+}
+
 void
 planned_check_change(const char *call, const char *path)
 {
@@ -405,7 +468,7 @@ planned_check_change(const char *call, const char *path)
 
     /* After a loss, a manifest may have unfinished rows, and a disk rewrites their files to be safe. */
     if (self->is_at_rest && !is_between_tries && is_content && is_clients_file &&
-        world->promotions.after_loss == 0)
+        world->promotions.after_loss == 0 && !is_relabeling(path))
         world_fail("content moved", "no file has changed since the promotion, but: %s %s", call,
             path);
 }
