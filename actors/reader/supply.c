@@ -110,9 +110,14 @@ send_bytes(struct supply *self, struct bytes *take, struct view hash)
 
 /* ---- reading ------------------------------------------------------------------------------- */
 
+/* A backup may ask for a file just after a new rule has excluded it. That shows no damage. */
 static enum outcome
 refuse(const struct supply *self, struct report *report)
 {
+    if (self->kind == PULL_CONTENT && !self->is_old &&
+        rules_exclusion(self->conf, self->backup, self->wanted.path, self->wanted.row.size))
+        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+            "the rules exclude %s from this backup", path_excerpt(self->wanted.path).text);
     return report_wrong_content(report, "primary", self->wanted.path);
 }
 

@@ -77,6 +77,7 @@ a_backup_gets_no_bytes_of_an_excluded_or_internal_file(void)
         check(pull(PLAIN_BACKUP, kind, "/default/resources/a-b.md", "TWO\n", 0) ==
             (kind == PULL_CONTENT ? REFUSED : DONE));
         check(got.length == 0);
+        check(envelope_message(received)->piece.cause != CAUSE_DAMAGED); /* the rule may be new */
         check(pull(PLAIN_BACKUP, kind, "/default/resources/.knarr-place", "two\n", 0) == REFUSED);
         check(pull(PLAIN_BACKUP, kind, "/default/.." PATH, CONTENT_TEXT, 0) == REFUSED);
     }
