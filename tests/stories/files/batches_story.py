@@ -17,6 +17,7 @@ from support.versions import moment
 
 COUNT = 60
 DOCUMENT = 70 << 10  # too large for the journal, so it gets a stage
+COMMIT_MS = 50  # long enough for the next changes to arrive, even on a busy machine
 NAMES = ["%02d" % number for number in range(COUNT)]
 
 
@@ -84,7 +85,7 @@ def watch_by_hand(site):
 
 
 def test_the_watcher_sends_each_kind_of_change_in_batches(site):
-    slow_down(site)
+    slow_down(site, milliseconds=COMMIT_MS)
     watcher = watch_by_hand(site)
     for change in make_directories, change_modes, remove, make_links, remove, make_documents, append, rewrite, move:
         with few_commits(site, change):
@@ -97,7 +98,7 @@ def test_the_watcher_sends_each_kind_of_change_in_batches(site):
 @pytest.mark.parametrize("changes", [(make_directories, change_modes), (make_links,), (make_documents, append, rewrite, change_modes)],
                          ids=["directories", "links", "documents"])
 def test_put_sends_each_kind_of_change_in_batches(site, changes):
-    slow_down(site)
+    slow_down(site, milliseconds=COMMIT_MS)
     serve(site)
     for change in changes:
         change(site)
