@@ -722,8 +722,8 @@ may_meet_foreign_object(struct job *job)
         !is_absent(blocking_lookup(job_place(job), &found, &report), &report);
 }
 
-bool
-content_reuse(struct job *job, enum outcome *outcome, struct report *report)
+enum outcome
+content_reuse(struct job *job, struct report *report)
 {
     struct backup *self = job->backup;
     const struct copy wanted =
@@ -731,20 +731,20 @@ content_reuse(struct job *job, enum outcome *outcome, struct report *report)
     struct bytes found = { NULL, 0, 0 };
     struct item other = { .path = NULL };
     char prior[PRIOR_PATH_BYTES];
+    enum outcome outcome = job_defer(job, "waits for a copy of its content", report);
 
     manifest_find(&self->manifest, &wanted, 0, CANDIDATES_MAX, &found);
     catalog_items(self->manifest.index,
         &(struct item_search){ ITEMS_AT, prior_path(wanted.hash, prior), .limit = 1 }, &found);
-    *outcome = job_defer(job, "waits for a copy of its content", report);
     for (struct view rest = bytes_view(&found); item_next(&rest, &other);) {
-        if (*outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
+        if (outcome == DONE || !copy_has(&other.copy, job->item.row.hash) ||
             path_overlaps(other.row.path, job->item.row.path) || job_may_replace(self, other.path))
             continue;
         if (!may_meet_foreign_object(job))
-            *outcome = content_copy(job, &other, report);
+            outcome = content_copy(job, &other, report);
     }
     bytes_free(&found);
-    return *outcome == DONE;
+    return outcome;
 }
 
 /* A disk writes the offer's bytes faster than it could find and verify another copy. */
@@ -753,9 +753,8 @@ content_store_inlined(struct job *job, struct report *report)
 {
     const bool prefers_copy =
         backup_is_bucket(job->backup) && job->item.row.size >= COPIED_MIN_BYTES;
-    enum outcome outcome;
 
-    if (prefers_copy && content_reuse(job, &outcome, report))
-        return outcome;
+    if (prefers_copy && content_reuse(job, report) == DONE)
+        return DONE;
     return content_write_inlined(job, report);
 }

@@ -43,8 +43,8 @@ enum outcome content_copy(struct job *, const struct item *right, struct report 
 /* True if a hard link to the other copy, whose file has this entry, would fit the row. */
 bool content_can_link(const struct message_item *row, const struct item *other,
     const struct entry *);
-/* Make the row's file from another copy in the place. False: none could, and `report` says why. */
-bool content_reuse(struct job *, enum outcome *, struct report *);
+/* Make the row's file from another copy in the place. RETRY if there is none. */
+enum outcome content_reuse(struct job *, struct report *);
 /* As content_write_inlined(), but a bucket that has the content already copies it instead. */
 enum outcome content_store_inlined(struct job *, struct report *);
 bool content_can_extend(const struct backup *);

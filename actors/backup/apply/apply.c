@@ -368,7 +368,7 @@ bring_content(struct job *job, const struct inspection *here, struct report *rep
     outcome = job->offer.appended ? prior_keep_version(job, report) : DONE;
     if (outcome != DONE || moved_link(job))
         return outcome;
-    return content_reuse(job, &outcome, report) ? outcome : content_fetch(job, report);
+    return content_reuse(job, report) == DONE ? DONE : content_fetch(job, report);
 }
 
 /* Ask whether the primary has the file. If it has vanished there, report our copy as orphaned. */

@@ -273,9 +273,8 @@ write_content(struct job *job, const struct search *search, const struct existin
         return DONE;
     if (job->offer.inlined)
         return content_write_inlined(job, report);
-    if (content_reuse(job, &outcome, report) || row->excluded)
-        return outcome;
-    return content_fetch(job, report);
+    outcome = content_reuse(job, report);
+    return outcome == DONE || row->excluded ? outcome : content_fetch(job, report);
 }
 
 static void
