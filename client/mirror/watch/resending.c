@@ -53,7 +53,6 @@ resending_converts(struct watcher *self, const struct copy_item *item)
 
     if (!item->is_placeholder)
         return is_served && !is_busy && server_gives_up_copy(self, item);
-    serving_start(self); /* until a real copy has arrived, only we may have the file */
     return !is_served || (is_busy && item->size <= self->plan.free_bytes);
 }
 

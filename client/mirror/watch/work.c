@@ -676,6 +676,8 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
 
     if (item->has_omissions && !item->has_other_mode)
         owners_note_omissions(self, item);
+    if (item->is_placeholder)
+        serving_start(self); /* until a real copy has arrived, only we may have the file */
     if (!is_extra && is_equal_file(item) && !resending_converts(self, item))
         return;
     if (is_extra && (excluded_take(self, item) || awaits_clearing(listing, item->path)))

@@ -299,6 +299,16 @@ def test_the_files_of_a_removed_folder_come_back(site, is_gone):
     ends_ok(site)
 
 
+def test_files_that_the_watcher_must_read_first_get_their_copies_at_once(site):
+    """As after a restore. The story cannot use `knarr wait`, because that would start a second comparison."""
+    begin(site)
+    site.knarr("folder", "remove", "source")
+    os.chmod(site.path("source/b.raw"), 0o600)
+    os.utime(site.path("source/d/a.jpg"))
+    site.knarr("folder", "add", "source", URI, "--copy")
+    until(lambda: tree(on(site, "primary")) == tree(site.path("source")), "the primary has real copies")
+
+
 def test_an_exclude_drops_no_file_of_a_removed_folder(site):
     begin(site)
     site.knarr("folder", "remove", "source")
