@@ -716,7 +716,7 @@ def test_a_crash_soon_after_the_first_open_does_not_make_a_backup_new_again(site
     site.configure(knarr={**QUICK, "checkpoint_interval_ms": 3600000})
     site.server_environment = {"KNARR_FAULT": "call=mkdir path=/b1/.knarr-manifest when=1 do=kill"}
     # Delay each new segment, and so the checkpoint that saves the id of the disk. Otherwise that would often come first by chance.
-    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-P", site.path("data/.knarr/journal"), "-e", "inject=fsync:delay_enter=1s"]
+    site.wrapper = ["strace", "-Dfo", site.path("calls"), "-P", site.path("data/.knarr/journal"), "-e", "inject=fsync:delay_enter=3s"]
     assert site.spawn().wait(TIMEOUT_SECONDS) == -signal.SIGKILL
     site.server_environment, site.wrapper = {}, []
     os.rename(site.path("b1"), site.path("unmounted"))
