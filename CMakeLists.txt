@@ -1,4 +1,5 @@
-cmake_minimum_required(VERSION 3.22)
+# We work with CMake 4.4 and GCC 16.  The minimum is Debian 12's, because the package is built with Debian's own tools.
+cmake_minimum_required(VERSION 3.25...4.4)
 project(knarr VERSION 1.2.0 LANGUAGES C
         DESCRIPTION "Multi-write storage: one primary, any number of named backups")
 
@@ -8,7 +9,7 @@ if(NOT CMAKE_SIZEOF_VOID_P EQUAL 8)
                       "Use a 64-bit Linux and its compiler. A Raspberry Pi 3 or later can run a 64-bit system.")
 endif()
 
-set(CMAKE_C_STANDARD 11)
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)

@@ -344,8 +344,8 @@ set_tests_properties(${KNARR_TEST_PREFIX}stories/service ${KNARR_TEST_PREFIX}sto
                      ${KNARR_TEST_PREFIX}stories/openviking_service ${KNARR_TEST_PREFIX}stories/cluster_service
                      PROPERTIES RESOURCE_LOCK package)
 story(household household BUSY)
-foreach(release bookworm trixie jammy) # Debian 12 and 13, Ubuntu 22.04
-  story(quickstart_${release} quickstart BUSY FILE quickstart OPTIONS -k ${release})
+foreach(system bookworm trixie without_apt)
+  story(quickstart_${system} quickstart BUSY FILE quickstart OPTIONS -k ${system})
 endforeach()
 story(archive archive BUSY)
 program_test(arm64 arm64 BUSY ${CMAKE_SOURCE_DIR}/cmake/build-root.sh arm64 tests/install/arm64.sh tests)

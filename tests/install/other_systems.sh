@@ -26,7 +26,7 @@ fails_with()
 }
 
 offer dirname grep sed rm uname sh
-fails_with "no apt" "gcc or clang" "CMake 3.22" "ninja or make" pkg-config "CZMQ 4.2" msgpack-c uthash
+fails_with "no apt" "gcc or clang" "CMake 3.25" "ninja or make" pkg-config "CZMQ 4.2" msgpack-c uthash
 
 offer cc as ld ar cmake ninja pkg-config
 printf 'Name: x\nDescription: x\nVersion: 1.1.1\n' | tee modules/libcrypto.pc >modules/popt.pc

@@ -1,8 +1,5 @@
 """./quickstart works in a bare root of a Debian release, for an ordinary user with sudo.
 
-The release jammy is Ubuntu 22.04, with CMake 3.22 and the oldest libraries.  That root has no curl, and loses apt, dpkg, sudo
-and ninja before ./quickstart begins.
-
 The bare root is made once and kept in BUILD; all changes go to an overlay in memory.
 """
 
@@ -33,16 +30,6 @@ runuser -u ann -- /knarr/quickstart
 """
 
 
-def ubuntu_root(build):
-    """Debian 13 has the keys of Ubuntu."""
-    keyring = os.path.abspath(os.path.join(build, "ubuntu-keyring.gpg"))
-    with open(keyring, "w") as file:
-        with_sources(bare_root(os.path.join(build, "bare-trixie"), "trixie"),
-                     "apt-get -qq install ubuntu-keyring >&2; cat /usr/share/keyrings/ubuntu-archive-keyring.gpg", stdout=file, check=True)
-    return bare_root(os.path.join(build, "bare-jammy"), "jammy", "http://archive.ubuntu.com/ubuntu",
-                     ["--components=main,universe", "--keyring=" + keyring])
-
-
 def run_quickstart(root, script):
     done = with_sources(root, script, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert done.returncode == 0, done.stdout[-8000:]
@@ -56,6 +43,8 @@ def test_quickstart_installs_what_debian_lacks(build, release):
         "will be installed", "is ready", "$ curl", "sudo knarr folder add", "memcached is disabled")
 
 
-def test_quickstart_works_on_jammy_without_apt(build):
+def test_quickstart_works_without_apt(build):
+    """Debian 12 has the oldest tools that we support. Its root has no curl here, and loses apt, dpkg, sudo and ninja."""
     check_host()
-    has(run_quickstart(ubuntu_root(build), WITHOUT_APT), "cmake version 3.22", "no apt", "is ready", "The page of this server", "What next")
+    has(run_quickstart(bare_root(os.path.join(build, "bare-bookworm")), WITHOUT_APT),
+        "cmake version 3.25", "no apt", "is ready", "The page of this server", "What next")

@@ -89,17 +89,17 @@ chown -R ann /knarr
 NUMBERS = itertools.count()  # of this program's machines
 
 
-def bare_root(directory, release="bookworm", mirror=None, options=()):
-    """Return the directory of a bare Debian or Ubuntu. The first call creates the directory atomically."""
+def bare_root(directory, release="bookworm"):
+    """Return the directory of a bare Debian. The first call creates the directory atomically."""
     root = os.path.join(directory, "root")
     if os.path.isdir(root):
         return root
-    mirror = mirror or subprocess.run(
+    mirror = subprocess.run(
         ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Created-By: Packages", "Label: Debian"],
         capture_output=True, text=True).stdout.split("\n")[0]
     shutil.rmtree(root + ".new", ignore_errors=True)
     os.makedirs(root + ".new")
-    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", *options, release, root + ".new",
+    done = subprocess.run(["debootstrap", "--variant=minbase", "--include=systemd-sysv", release, root + ".new",
                            *([mirror] if mirror else [])], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         raise LeftOut("debootstrap cannot make a root of %s:\n%s" % (release, done.stdout[-2000:]))
