@@ -17,8 +17,8 @@ static const struct key memory_keys[] = {
 };
 static const struct object memory = OBJECT("a memory backup", memory_keys);
 
-static const struct object nothing = { "a null backup", NULL, 0, false };
-static const struct object worker = { "a backup at a worker", NULL, 0, false };
+static const struct object nothing = { "a null backup", NULL, 0, NULL };
+static const struct object worker = { "a backup at a worker", NULL, 0, NULL };
 
 #ifdef KNARR_FAULT_POINTS
 static const struct key flaky_keys[] = {
