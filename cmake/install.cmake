@@ -114,8 +114,12 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd-standalone-sysusers | systemd")
-set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/packaging/postinst
-    ${CMAKE_SOURCE_DIR}/packaging/prerm ${CMAKE_SOURCE_DIR}/packaging/postrm
-    ${CMAKE_SOURCE_DIR}/packaging/triggers)
+# The modes must not depend on the checkout's umask.  CPack has an option for that, but in CMake 4.4 it makes `triggers` executable.
+set(control ${CMAKE_BINARY_DIR}/install/control)
+foreach(script postinst prerm postrm)
+  configure_file(packaging/${script} ${control}/${script} COPYONLY
+                 FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+endforeach()
+configure_file(packaging/triggers ${control}/triggers COPYONLY NO_SOURCE_PERMISSIONS)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${control}/postinst ${control}/prerm ${control}/postrm ${control}/triggers)
 include(CPack)
