@@ -580,6 +580,38 @@ explain_run(const struct recovery_run *self, struct server_run *last)
 }
 
 /*
+ * Return the last change that we have seen on a backup. Its marker may name a later one than its
+ * rows, which counts only if we could read everything. Otherwise:
+ *
+ *     1. A backup logs change 2, notes it in its marker, and acknowledges it. The power fails.
+ *     2. Its disk is read-only, so nobody replays the log, and we bring back change 1.
+ *     3. Our history includes change 2. A repeated recovery takes it for outdated, and a server
+ *        overwrites it.
+ *
+ * Test: a_write_that_is_only_in_the_log_of_a_read_only_disk_outlives_the_first_recovery, in
+ * recover_obstacles_story.py.
+ */
+static uint64_t
+last_seq_seen_on(const struct recovery_source *backup)
+{
+    return backup->has_unread_log ? backup->highest : MAX(backup->highest, backup->marker.seq);
+}
+
+/*
+ * Return true if a backup has had changes after the base that its manifest no longer lists. They
+ * become part of our history, but we have passed them over: another backup may still have them.
+ *
+ * Test: a_repeated_recovery_takes_the_changes_that_a_damaged_manifest_has_lost, in
+ * recover_obstacles_story.py.
+ */
+static bool
+has_lost_rows_after_base(const struct recovery_source *source)
+{
+    return source->backup && source->has_rows && source->marker.seq > source->floor &&
+        (source->has_gap || source->marker.seq > source->highest);
+}
+
+/*
  * Build the marker of the recovered primary. Each run ends with the last change that we have seen,
  * so the next start compares the backups that we read, and leaves alone any that is ahead. Without
  * these ends:
@@ -606,10 +638,11 @@ history_conclude(struct recovery_run *self)
             source->marker.seq = MAX(source->marker.seq, source->claimed_seq);
     for (const struct recovery_source *source = self->sources;
          source < self->sources + self->source_count; source++) {
-        const uint64_t seq =
-            source->backup ? MAX(source->highest, source->marker.seq) : last_seq_of(source);
+        const uint64_t seq = source->backup ? last_seq_seen_on(source) : last_seq_of(source);
 
         destination->highest_seq = MAX(destination->highest_seq, last_seq_of(source));
+        if (has_lost_rows_after_base(source))
+            destination->passed_seq = MIN(destination->passed_seq, source->floor + 1);
         if (source->has_rows && (source->backup || has_newest_state))
             recovered_seq = MAX(recovered_seq, MIN(seq, source->limit));
     }

@@ -76,6 +76,7 @@ struct recovery_source {
     bool has_supplied;      /* we have taken content from it */
     bool is_filling;        /* its first copy or comparison is unfinished */
     bool has_gap;           /* the manifest is missing or damaged */
+    bool has_unread_log;    /* its intake log may have changes that the manifest lacks */
     bool has_kit;           /* for the server's root key */
     bool lacks_snapshot;    /* the rules keep a file of OpenViking's snapshot from the backup */
     bool lacks_ended_file;  /* a later change has ended an excluded file of the recovery point */

@@ -620,6 +620,7 @@ warn_of_gaps(struct recovery_run *self, struct recovery_source *source, struct f
         return;
     if (!backup_has_worker(source->backup) && intake_is_flushed(source->backup->place, &unread))
         return;
+    source->has_unread_log = true;
     summary_warn(self, "the last changes of '%s' may be only in its log " INTAKE_NAME ": %s",
         source->name,
         unread.cause == CAUSE_UNSUPPORTED ? unread.text

@@ -245,6 +245,52 @@ def test_changes_in_the_intake_log_of_a_read_only_disk_are_a_fault(site):
         assert contents(site) == {"a": "last"}
 
 
+@pytest.mark.parametrize("starts_server", [False, True])
+def test_a_write_that_is_only_in_the_log_of_a_read_only_disk_outlives_the_first_recovery(site, starts_server):
+    """The first change after a start goes into the marker at once. A power cut then undoes the write at its path."""
+    copy = site.path("b/default/resources/a")
+    with Mounted(site, "b", 64 * MIB) as disk:
+        site.configure([backup("b", site.path("b"))])
+        begin(site, a="first")
+        assert site.stop() == 0
+        shutil.copy2(copy, site.path("before"))
+        begin(site)
+        site.write(ROOT + "a", "last", "--wait")
+        site.stop(signal.SIGKILL)
+        os.remove(copy)
+        shutil.copy2(site.path("before"), copy)
+        disk.remount("ro")
+        lose_primary(site, catalog=True)
+        has(site.knarr("recover", code=1), "may be only in its log", "make the backup writable")
+        assert contents(site) == {"a": "first"}
+        disk.remount("rw")
+        if starts_server:
+            site.start()
+            until(lambda: "knarr recover --from b" in site.knarr("status"), "the server leaves the backup alone")
+            assert site.stop() == 0
+        site.knarr("recover", *(["--from", "b"] if starts_server else []))
+        assert contents(site) == {"a": "last"}
+
+
+@pytest.mark.parametrize("spoil", [os.remove, lambda path: replace(path, "damaged")], ids=["removed", "damaged"])
+def test_a_repeated_recovery_takes_the_changes_that_a_damaged_manifest_has_lost(site, spoil):
+    """The marker of c still names those changes. The intact backup is away during the first recovery."""
+    site.configure([backup("b", site.path("b")), backup("c", site.path("c"))])
+    begin(site, a="first")
+    assert site.stop() == 0
+    earlier = set(os.listdir(site.path("c/.knarr-manifest")))
+    begin(site, a="last", new="new")
+    stop_and_lose_workspace(site)
+    for name in set(os.listdir(site.path("c/.knarr-manifest"))) - earlier:
+        spoil(site.path("c/.knarr-manifest", name))
+    os.rename(site.path("b"), site.path("away"))
+    for _ in range(2):
+        has(site.knarr("recover", code=1), "'b' was not seen")
+    os.rename(site.path("away"), site.path("b"))
+    assert "older (" not in site.run("recover").stdout.decode()
+    assert contents(site) == {"a": "last", "new": "new"}
+
+
 def test_recover_from_stops_if_it_cannot_read_a_write_that_it_passes_over(site):
     site.configure([backup("b", site.path("b")), steered(site, "c")])
     begin(site, log="old")
