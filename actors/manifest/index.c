@@ -157,6 +157,16 @@ is_announced_later(const struct manifest *self, const struct message_item *old,
     return old->position > next->position;
 }
 
+static void
+note_removal(struct manifest *self, const struct item *item)
+{
+    const struct message_item *row = &item->row;
+
+    if (self->omits_history && row->kind == REMOVE && row->state == ITEM_APPLIED &&
+        !row->excluded && item_is_valid_row(item, &self->newest) && row->seq > self->removed_seq)
+        self->removed_seq = row->seq;
+}
+
 /*
  * Put the items of a segment into the index, and return how many of the bytes were valid. An
  * announcement says nothing about the copy, so the known copy stays.
@@ -176,6 +186,7 @@ index_replay(struct manifest *self, struct view items)
             continue;
         manifest_get(self, item.path, &old);
         row_replay(&merged.row, &self->head);
+        note_removal(self, &merged);
         if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
             merged.copy = old.copy;
         if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&

@@ -49,6 +49,7 @@ struct manifest {
     /* The last segment's head. The owner sets the series, the cursor and the recovery point. */
     struct message_segment head;
     bool has_segments;
+    uint64_t removed_seq;   /* with omits_history: the newest applied removal, which has no item */
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     uint64_t doubted_until; /* set by the owner: a drill may have met damage in earlier segments */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */

@@ -16,6 +16,7 @@
 #include "base/names/uri.h"
 
 #include <errno.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define SEQ_MAX (UINT64_C(1) << 61) /* only a hostile place has a higher number */
@@ -581,6 +582,12 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
             : 0;
         source->highest = source->recovery_seq = source->recovery_ns ? head->recovery_seq : 0;
         source->folder_ns = head->folder_ns;
+        /*
+         * The marker lags, and a removal may leave no row. But the server will count it, and would
+         * take the backup to be ahead of this recovery: see inspect_place() in claim.c.
+         */
+        if (manifest->removed_seq <= SEQ_MAX)
+            source->marker.seq = MAX(source->marker.seq, manifest->removed_seq);
     }
     if (outcome == DONE && !is_outdated)
         add_items(self, source, fiber, manifest);

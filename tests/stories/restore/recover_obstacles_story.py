@@ -291,6 +291,25 @@ def test_a_repeated_recovery_takes_the_changes_that_a_damaged_manifest_has_lost(
     assert contents(site) == {"a": "last", "new": "new"}
 
 
+def test_a_backup_whose_last_change_was_a_removal_is_not_ahead_of_its_recovery(site):
+    """The directory comes and goes during a pause, and leaves no row. The marker lags, as after a crash."""
+    site.configure([steered(site, "b")])
+    begin(site, a="a")
+    write_in_vain(site, "b", "refused")
+    site.knarr("backup", "pause", "b")
+    site.knarr("mkdir", ROOT + "d")
+    site.knarr("rm", "-r", ROOT + "d")
+    site.knarr("backup", "resume", "b")
+    until(lambda: site.status("b")["pending"] == 1, "the backup has applied the removal")
+    stop_and_lose_workspace(site)
+    edit_marker(site.path("b"), "^seq .*", "seq 1")
+    site.steer("b.control", "")
+    site.run("recover")
+    site.start()
+    site.write(ROOT + "later", "later")
+    until(lambda: os.path.exists(site.path("b/default/resources/later")), "the backup goes on")
+
+
 def test_recover_from_stops_if_it_cannot_read_a_write_that_it_passes_over(site):
     site.configure([backup("b", site.path("b")), steered(site, "c")])
     begin(site, log="old")
