@@ -189,17 +189,25 @@ has_same_write(const struct message_item *one, const struct message_item *other)
  * only the last of them counts. Otherwise a few `chown -R` would push out the day's contents.
  *
  * Test: changes_of_the_owner_push_out_no_content, in backup_history_test.c.
+ *
+ * An old row without content cannot be that last one, because it takes no place, and goes soon.
+ *
+ * Test: a_write_whose_last_row_has_no_content_takes_its_place_in_the_day, in backup_history_test.c.
  */
 static bool
 counts_as_version(struct backup *self, const char *path, const struct message_item *other,
     const struct message_item *own)
 {
-    struct item next = { .path = NULL };
-    bool counts;
+    struct item next = { .row.arrival = other->arrival };
+    bool is_old, counts;
 
     if (has_same_write(other, own))
         return true;
-    if (!history_row_after(&self->manifest, path, other->arrival, &next))
+    do
+        is_old = history_row_after(&self->manifest, path, next.row.arrival, &next);
+    while (is_old && has_same_write(other, &next.row) &&
+        availability_of(&self->manifest, &next.row) == CONTENT_MISSING);
+    if (!is_old)
         manifest_get(&self->manifest, path, &next);
     counts = !has_same_write(other, &next.row);
     item_fini(&next);
@@ -267,8 +275,8 @@ is_outermost(struct backup *self, const char *path, const struct message_item *r
         }
         if (other.row.seq == row->seq && own_rows < OWN_ROWS_MAX)
             own_rows++;
-        else if (counts_as_version(self, path, &other.row, row) &&
-            availability_of(&self->manifest, &other.row) >= own)
+        else if (availability_of(&self->manifest, &other.row) >= own &&
+            counts_as_version(self, path, &other.row, row))
             count++;
         else if (awaits_adoption(self, &other.row))
             *may_change = true;

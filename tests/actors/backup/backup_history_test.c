@@ -509,6 +509,26 @@ a_version_without_an_item_takes_its_place_in_the_day(void)
     }
 }
 
+/* A rule stops excluding the day's last version, but it ends before its bytes have arrived. */
+static void
+a_write_whose_last_row_has_no_content_takes_its_place_in_the_day(void)
+{
+    struct message_item row;
+
+    begin();
+    for (char content[] = "a"; *content <= 'g'; content[0]++)
+        change("/b", content);
+    row = row_at(++position, "/b", PUT);
+    row.excluded = true;
+    offer_row(row, "h", plain);
+    check(result_of(position) == DONE);
+    fail_to_store("h");
+    change("/b", "i");
+    pass_days(3);
+    check(keeps("a b c f g"));
+    end_backup();
+}
+
 /* A row without content waits for the adoption, and so outlasts the later rows of its path. */
 static void
 an_expired_tombstone_is_not_kept_again_behind_an_older_row(void)
@@ -732,6 +752,8 @@ static const struct test tests[] = {
         a_version_without_an_item_survives_a_later_session },
     { "a version without an item takes its place in the day",
         a_version_without_an_item_takes_its_place_in_the_day },
+    { "a write whose last row has no content takes its place in the day",
+        a_write_whose_last_row_has_no_content_takes_its_place_in_the_day },
     { "an expired tombstone is not kept again behind an older row",
         an_expired_tombstone_is_not_kept_again_behind_an_older_row },
     { "a path below a file destroys no version", a_path_below_a_file_destroys_no_version },
