@@ -162,8 +162,8 @@ note_removal(struct manifest *self, const struct item *item)
 {
     const struct message_item *row = &item->row;
 
-    if (self->omits_history && row->kind == REMOVE && row->state == ITEM_APPLIED &&
-        !row->excluded && item_is_valid_row(item, &self->newest) && row->seq > self->removed_seq)
+    if (row->kind == REMOVE && row->state == ITEM_APPLIED && !row->excluded &&
+        item_is_valid_row(item, &self->newest) && row->seq > self->removed_seq)
         self->removed_seq = row->seq;
 }
 

@@ -49,7 +49,7 @@ struct manifest {
     /* The last segment's head. The owner sets the series, the cursor and the recovery point. */
     struct message_segment head;
     bool has_segments;
-    uint64_t removed_seq;   /* with omits_history: the newest applied removal, which has no item */
+    uint64_t removed_seq;   /* for a reader: the newest applied removal, which may have no item */
     uint64_t read_until_ms; /* set by the owner: old segments stay for a drill */
     uint64_t doubted_until; /* set by the owner: a drill may have met damage in earlier segments */
     bool has_secrets; /* set by the owner: old items tell about content that is now encrypted */
@@ -63,7 +63,7 @@ struct manifest {
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES];         /* of the last segment */
     struct manifest_stage fresh, flushing, ready; /* in the order of the drawing */
-    struct message_segment newest; /* with omits_history: the head at which the replay will end */
+    struct message_segment newest; /* in a rebuild: the head at which the replay will end */
     uint64_t fresh_count;
     uint64_t oldest, obsolete; /* the segments from `oldest` up to `obsolete` may go */
     struct index_progress {

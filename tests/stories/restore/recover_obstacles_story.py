@@ -291,10 +291,12 @@ def test_a_repeated_recovery_takes_the_changes_that_a_damaged_manifest_has_lost(
     assert contents(site) == {"a": "last", "new": "new"}
 
 
-def test_a_backup_whose_last_change_was_a_removal_is_not_ahead_of_its_recovery(site):
+@pytest.mark.parametrize("goes_back", [False, True], ids=["present", "at"])
+def test_a_backup_whose_last_change_was_a_removal_is_not_ahead_of_its_recovery(site, goes_back):
     """The directory comes and goes during a pause, and leaves no row. The marker lags, as after a crash."""
-    site.configure([steered(site, "b")])
+    site.configure([dict(steered(site, "b"), keep_days=7 if goes_back else 0)])
     begin(site, a="a")
+    options = ["--at", moment(site)] if goes_back else []
     write_in_vain(site, "b", "refused")
     site.knarr("backup", "pause", "b")
     site.knarr("mkdir", ROOT + "d")
@@ -304,7 +306,7 @@ def test_a_backup_whose_last_change_was_a_removal_is_not_ahead_of_its_recovery(s
     stop_and_lose_workspace(site)
     edit_marker(site.path("b"), "^seq .*", "seq 1")
     site.steer("b.control", "")
-    site.run("recover")
+    site.run("recover", *options)
     site.start()
     site.write(ROOT + "later", "later")
     until(lambda: os.path.exists(site.path("b/default/resources/later")), "the backup goes on")
