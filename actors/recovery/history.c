@@ -608,7 +608,7 @@ static bool
 has_lost_rows_after_base(const struct recovery_source *source)
 {
     return source->backup && source->has_rows && source->marker.seq > source->floor &&
-        (source->has_gap || source->marker.seq > source->highest);
+        (source->has_gap || source_has_short_manifest(source));
 }
 
 /*

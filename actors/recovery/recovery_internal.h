@@ -308,6 +308,13 @@ source_has_forked(const struct recovery_source *source)
     return source->limit != NO_FORK;
 }
 
+/* Return true if the backup's manifest is intact, but its marker knows of later changes. */
+static inline bool
+source_has_short_manifest(const struct recovery_source *source)
+{
+    return !source->has_gap && source->marker.seq > source->highest;
+}
+
 static inline bool
 run_has_merged_fork(const struct recovery_run *self)
 {

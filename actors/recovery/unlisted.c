@@ -78,13 +78,6 @@ unlisted_note_partial(struct recovery_run *self, const struct walk *walk)
                 NULL);
 }
 
-/* Return true if the backup's marker knows of later changes than its manifest. */
-static bool
-has_short_manifest(const struct recovery_source *source)
-{
-    return !source->has_gap && source->marker.seq > source->highest;
-}
-
 /*
  * A recovery searches every backup. A drill without a server does so only if the manifest seems to
  * lack the last changes, and the same goes for the backup that a promotion turns into the primary.
@@ -95,9 +88,9 @@ needs_search(const struct recovery_run *self, const struct recovery_source *sour
     if (source_has_forked(source) || source->is_rewound)
         return false;
     if (run_is_in_place(self) && source == self->named)
-        return has_short_manifest(source);
+        return source_has_short_manifest(source);
     if (!self->destination)
-        return !self->is_beside_server && has_short_manifest(source);
+        return !self->is_beside_server && source_has_short_manifest(source);
     return true;
 }
 
@@ -148,7 +141,7 @@ source_find_unlisted(struct fiber *fiber, void *run, void *arg, struct report *r
     if (walk.outcome != DONE)
         summary_warn(run, "'%s' was not searched for unlisted files: %s", source->name,
             walk.report.text);
-    else if (has_left_out && has_short_manifest(source) && !run_is_consistent(run))
+    else if (has_left_out && source_has_short_manifest(source) && !run_is_consistent(run))
         summary_warn(run, "the manifest of '%s' lacks the last changes", source->name);
     unlisted_note_partial(run, &walk);
     walk_fini(&walk);
