@@ -315,7 +315,7 @@ def test_an_exclude_drops_no_file_of_a_removed_folder(site):
     site.configure([{**keeping(site), "excludes": RAW}])
     site.knarr("config", "reload")
     has(site.refused("config", "apply", "--wait"), "real copy", "b.raw")
-    same(problems(site), ["last_copy_excluded"])
+    until(lambda: problems(site) == ["last_copy_excluded"], "the backup has tried the file again, and keeps its copy")
     has(site.refused("backup", "remove", "b1"), "b.raw")
     site.knarr("chmod", "600", URI + "/b.raw")
     has(expect(site, "copies_failing", "b1", "last copy"), "Change the excludes")
