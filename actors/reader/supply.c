@@ -242,7 +242,7 @@ read_next(struct supply *self, struct reading *reading, struct bytes *into, stru
     into->length = outcome == DONE ? reading->got : 0;
     if (is_absent(outcome, report) || (outcome != DONE && report->cause == CAUSE_IS_A_DIRECTORY))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "%s is missing on the primary, though no client removed the file. Run " CMD
+            "%s is missing on the primary, though no client removed the file. " ADVICE "Run " CMD
             "knarr verify --repair --on primary" CMD_END ", or write the file again",
             path_excerpt(reading->path).text);
     if (outcome != DONE)

@@ -7,6 +7,7 @@ import pytest
 
 from support import ROOT, TIMEOUT_SECONDS, LeftOut, backup, clocks, content_of, encryption, has, tree, until, without_checksums
 from support.damage import LARGE, PRIMARY, QUICK_MAPS, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
+from support.health import ends_ok, expect, follow
 from support.reads import reading
 
 
@@ -52,6 +53,17 @@ def test_the_primary_is_repaired_from_the_backup_with_the_recorded_hash(site):
     assert [content_of(at(site, PRIMARY, name)) for name in ("small", "large", "lost", "mode")] == [b"good", LARGE, b"x", b"m"]
     assert os.stat(at(site, PRIMARY, "large")).st_mtime_ns == times
     assert os.stat(at(site, PRIMARY, "mode")).st_mode & 0o777 == 0o600
+
+
+def test_a_new_backup_that_misses_a_file_on_the_primary_gets_the_repair_as_its_remedy(site):
+    begin(site)
+    put(site, "lost", LARGE)
+    sync_and_restart(site)
+    os.remove(at(site, PRIMARY, "lost"))
+    site.knarr("backup", "add", "new", site.path("new"))
+    follow(site, expect(site, "copies_failing", "new", "missing on the primary"), "knarr verify --repair --on primary")
+    ends_ok(site)
+    assert content_of(at(site, "new", "lost")) == LARGE
 
 
 def test_without_a_copy_that_is_known_to_be_right_nothing_changes(site):
