@@ -519,8 +519,9 @@ advise_completion(const struct restore *self, bool needs_yes)
     arguments = restore_arguments(self, self->top, time, true);
     if (self->folder.owners.shortfalls & SHORTFALL_NEEDS_ROOT)
         remedy_reader.rights = RIGHTS_NONE;
-    call_failed("the restore is not complete. To set the earlier owners and modes: " CMD
+    call_failed("the restore is not complete. To set the earlier owners and modes%s: " CMD
                 "knarr restore %s%s" CMD_END,
+        self->changed > 0 ? ", and also to replace the files that have changed since" : "",
         arguments, needs_yes ? " --yes" : "");
     free(arguments);
 }

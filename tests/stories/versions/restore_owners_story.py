@@ -112,11 +112,25 @@ def test_a_file_stays_closed_in_a_directory_that_is_not_as_it_was(site, owner, m
     give(source(site, "bob"), owner, mode=mode)
     site.in_sync()
     said = restore(site, source(site, "bob/notes"), code=1)
-    has(said, source(site, "bob") + " has another owner or wider access")
+    has(said, source(site, "bob") + " has another owner or wider access", "owners and modes: ")
     same((can(EVE, "cat", source(site, "bob/notes")), content_of(source(site, "bob/notes"))), (False, b"notes"))
     site.in_sync()
     restore(site, *printed_restore(said))
     same([metadata_of(source(site, name)) for name in ("bob", "bob/notes")], [before["bob"], before["bob/notes"]])
+
+
+def test_the_command_that_completes_a_restore_says_that_it_also_replaces_later_work(site):
+    watch_a_share(site)
+    then = moment(site)
+    remove(site, "bob/thesis")
+    os.chmod(source(site, "bob"), 0o755)
+    make(site, {"bob/notes": b"later work"})
+    site.in_sync()
+    said = restore(site, source(site, "bob"), "--at", then, code=1)
+    has(said, "and also to replace the files that have changed since")
+    same(content_of(source(site, "bob/notes")), b"later work")
+    restore(site, *printed_restore(said))
+    same(content_of(source(site, "bob/notes")), b"notes")
 
 
 def test_a_directory_that_was_closed_since_is_no_reason_to_complain(site):
