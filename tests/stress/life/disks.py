@@ -20,8 +20,10 @@ class Directory:
         return self.location == self.path
 
     def move(self, target):
+        """The directory may lie on the workspace's image, where a power cut must not undo the move."""
         os.rename(self.location, target)
         self.location = target
+        image.run("sync", os.path.dirname(target))
 
     def unplug(self):
         """As with `umount --lazy`, a program can still write through a directory that it has open."""

@@ -151,9 +151,12 @@ class Race:
                 self.life.model.files[path] = contents[0]
 
     def check_recovery_point(self, found):
-        """A state that the primary once had includes every write before its newest one."""
+        """A state that the primary once had includes every write before its newest one. Only a redirected file may be
+        missing, if the recovery says so: the newest recovery point may be on a backup that is no target."""
         restored = {write.path: write for write in self.writes if found.get(write.path) == write.content}
         end = max((write.seq for write in restored.values()), default=0)
         for write in self.writes:
+            if write.path in self.life.missing and self.life.model.is_redirected(write.path):
+                continue
             if 0 < write.seq < end and (write.path not in restored or 0 < restored[write.path].seq < write.seq):
                 self.life.fail("state never existed", "it has seq %d, but %s lacks seq %d" % (end, write.path, write.seq))

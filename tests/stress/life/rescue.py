@@ -76,9 +76,12 @@ class Rescue:
 
     # ---- the undo --------------------------------------------------------------------------
 
+    def allow_overwrite(self):
+        self.may_overwrite = True
+
     def run(self, words):
         self.may_overwrite |= "--overwrite" in words
-        code, text, _ = user.complete(self.life, *words)
+        code, text, _ = user.complete(self.life, *words, meanwhile=self.allow_overwrite)
         self.outputs.append(text + whole_list(text))
         return code
 

@@ -765,6 +765,8 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     life.note_missing(text)
     if is_lagging:
         life.uncompared |= life.model.backups
+    if is_lagging and "/unnamed-" in text:  # only the journal knew that a client had replaced this large write before a backup got it
+        life.expect("files_unreplicated", ["primary"])
     if real.has_images and "missing (" in text:  # the power cut may have left a torn copy of such a file
         life.expect(LOST_FILES, life.model.backups)
     real.start()

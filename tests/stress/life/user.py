@@ -104,7 +104,8 @@ def complete(life, *words, meanwhile=lambda: None):
     if INCOMPLETE in answer.text:
         meanwhile()
         life.advice.append("restore, to complete it")
-        answer = ask(life, *next(advice for advice in answer.advice if advice[0] == "restore" and "--overwrite" in advice))
+        completions = [advice for advice in answer.advice if advice[0] == "restore" and "--overwrite" in advice]
+        answer = ask(life, *completions[-1])  # the earlier ones bring single files
     if INCOMPLETE in answer.text:
         life.fail("advice does not help", answer.text)
     return answer
