@@ -44,12 +44,17 @@ def put(life, path, content):
     os.rename(local(life, "next"), local(life, path))
 
 
+def may_lack_copy(life):
+    """A primary in a bucket always keeps the second copy."""
+    return not life.keeps_copy and "primary" not in life.real.buckets
+
+
 def add(life):
     """The first file always stays, so that the folder never loses all its files."""
     put(life, TOP + "/first", b"first")
     for number in range(0 if life.keeps_copy else 3):
         put(life, TOP + "/films/%d" % number, bytes([number]) * (SMALL_BYTES + 1))
-    life.real.knarr("folder", "add", TOP, "--exclude", EXCLUDED + "/", "--copy" if life.keeps_copy else "--no-copy")
+    life.real.knarr("folder", "add", TOP, "--exclude", EXCLUDED + "/", "--no-copy" if may_lack_copy(life) else "--copy")
     settle(life)
 
 

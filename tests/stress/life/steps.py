@@ -236,7 +236,7 @@ def save(life, path, size, server="running"):
 
 def choose_copy(life, option):
     """The folder gets its "copy" back, or has "no-copy" again, as after a promotion."""
-    require(not life.keeps_copy)
+    require(folder.may_lack_copy(life))
     with daily_change(life, "running"):
         life.real.knarr("folder", "add", folder.TOP, "--" + option)
 
