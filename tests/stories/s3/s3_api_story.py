@@ -550,13 +550,20 @@ def test_keys_have_their_accounts_buckets_and_rights(site):
 
 
 def test_a_reload_ends_an_old_secret_on_open_connections_too(site):
-    """A request under way keeps the old gateway alive."""
+    """A request under way keeps the old gateway alive. It closes the idle connection, with its next answer or before."""
+    def is_accepted():
+        try:
+            return s3.ask("GET", "/photos").status == 200
+        except ConnectionError:
+            s3.connection.close()  # the next request connects again
+            return False
+
     s3 = with_bucket(site)
     slow, _ = begin_request(s3, "PUT", "/photos/a", b"slow")
     s3.key = {**ALL, "access_key": "new"}
     configure(site, {"keys": [ALL, s3.key]})
     after(site, lambda: site.knarr("config", "reload"))
-    until(lambda: s3.ask("GET", "/photos").status == 200, "the new key is accepted")
+    until(is_accepted, "the new key is accepted")
     slow.write(b"slow")
     slow.flush()
     has((slow.readline() + slow.readline()).decode(), "200 OK")
