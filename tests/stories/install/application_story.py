@@ -9,6 +9,7 @@ import re
 import shutil
 import subprocess
 import sys
+import sysconfig
 
 import pytest
 
@@ -52,7 +53,9 @@ def docker_with_image(site):
             raise LeftOut(str(reason)) from None
         if is_private:
             os.chmod(os.path.dirname(docker_socket()), 0o711)
-        engine.must(project_path("docker/collect"), site.programs, site.path("image"))
+        # The image gets Debian's libraries, even if this machine prefers those of a newer compiler.
+        engine.must("env", "LD_LIBRARY_PATH=/lib/" + sysconfig.get_config_var("MULTIARCH"),
+                    project_path("docker/collect"), site.programs, site.path("image"))
         shutil.make_archive(site.path("context/image"), "tar", site.path("image"))  # a context's files would lose their owners
         replace(site.path("context/Dockerfile"), stage.replace("COPY --from=build /image", "ADD image.tar"))
         engine.must("docker", "build", "-t", NAME, site.path("context"), env={"DOCKER_BUILDKIT": "0", **os.environ})
