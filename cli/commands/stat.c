@@ -1,12 +1,14 @@
 /* stat - prints the attributes of a file or a directory. */
 
+#include "base/attributes.h"
+#include "base/memory.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "cli/output/entry.h"
 #include "cli/output/metadata.h"
-#include "client/folder.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 const struct poptOption stat_options[] = {
@@ -15,23 +17,18 @@ const struct poptOption stat_options[] = {
     POPT_TABLEEND,
 };
 
-struct subject {
-    bool is_in_folder;
-    struct usual_owners usual; /* of that folder */
-};
-
 static void
-describe(struct knarr *knarr, const char *uri, knarr_found *found, struct subject *subject,
+describe(struct knarr *knarr, const char *uri, knarr_found *found, struct usual_owners *usual,
     struct knarr_result *result)
 {
-    (options.at ? past_stat : knarr_describe)(knarr, uri, found, subject, result);
+    (options.at ? past_stat : knarr_describe)(knarr, uri, found, usual, result);
 }
 
 /* We show the stored numbers, since this may not be the folder's machine. */
 static bool
 take_top(void *context, const struct knarr_entry *top)
 {
-    struct usual_owners *usual = &((struct subject *) context)->usual;
+    struct usual_owners *usual = context;
 
     *usual = usual_owners_parse(top->attributes);
     for (enum principal_kind kind = PRINCIPAL_USER; kind < PRINCIPAL_KINDS; kind++)
@@ -39,42 +36,58 @@ take_top(void *context, const struct knarr_entry *top)
     return true;
 }
 
-/* A key that may not read the folder's top can still read the entry. The owner is then unknown. */
-static struct subject
-find_folder(struct knarr *knarr, const char *uri)
+/*
+ * Find the usual owners at the top of the watched folder, if the entry is in one. We look at each
+ * parent, because the list of folders comes from the journal, which waits for a primary that hangs.
+ *
+ * Test: listings_and_checks_do_not_wait_for_a_primary_that_hangs, in hung_story.py.
+ */
+static struct usual_owners
+find_usual_owners(struct knarr *knarr, const char *uri)
 {
-    struct subject subject = { .is_in_folder = false };
-    struct folders folders = { NULL, 0 };
-    struct knarr_result result;
+    struct usual_owners usual = { .are_known = false };
+    char *top = memory_print("%s", uri), *slash;
 
-    folders_ask(knarr, uri, FOLDER_LIST, &folders, &result);
-    subject.is_in_folder = folders.count == 1 && call_uri_is_within(uri, folders.at->uri);
-    if (subject.is_in_folder) {
+    do {
+        struct knarr_result result;
+
+        describe(knarr, top, take_top, &usual, &result);
         knarr_result_clear(&result);
-        describe(knarr, folders.at->uri, take_top, &subject, &result);
-    }
-    knarr_result_clear(&result);
-    folders_fini(&folders);
-    return subject;
+        slash = strrchr(top, '/');
+        if (slash)
+            *slash = '\0';
+    } while (!usual.are_known && slash && slash > top && slash[-1] != '/');
+    free(top);
+    return usual;
 }
 
 static bool
+has_metadata_lines(const struct knarr_entry *entry)
+{
+    const struct view all = view_of(entry->attributes ? entry->attributes : "");
+
+    return attributes_ordinary(all).length < all.length;
+}
+
+/* A key that may not read the folder's top can still read the entry. The owner is then unknown. */
+static bool
 print_stat(void *context, const struct knarr_entry *entry)
 {
-    const struct subject *subject = context;
-    struct metadata metadata = metadata_parse(entry, &subject->usual);
+    const struct usual_owners *usual = context;
+    const bool is_in_folder = usual->are_known || has_metadata_lines(entry);
+    struct metadata metadata = metadata_parse(entry, usual);
     struct json json = { stdout, false };
 
     if (options.json) {
         json_open(&json, NULL, '{');
         entry_json_members(&json, entry);
-        if (subject->is_in_folder)
+        if (is_in_folder)
             metadata_json(&json, "metadata", &metadata);
         json_close(&json, '}');
         json_end(&json);
     } else {
         entry_details(entry, metadata.mode & ALLPERMS);
-        if (subject->is_in_folder)
+        if (is_in_folder)
             metadata_details(&metadata);
     }
     metadata_fini(&metadata);
@@ -86,11 +99,11 @@ run_stat(struct call *call)
 {
     const char *uri = call->arguments[0];
     struct knarr_result result;
-    struct subject subject;
+    struct usual_owners usual;
 
     if (!past_connect(call, uri))
         return call->status;
-    subject = find_folder(call->knarr, uri);
-    describe(call->knarr, uri, print_stat, &subject, &result);
+    usual = find_usual_owners(call->knarr, uri);
+    describe(call->knarr, uri, print_stat, &usual, &result);
     return call_end(&result);
 }

@@ -126,7 +126,7 @@ def test_listings_and_checks_do_not_wait_for_a_primary_that_hangs(site):
         site.write("d/a", "x", "--wait")
         disk.hang()
         writer = site.start_client("write", "d/b", "--content", "x")
-        for words in ("stat", "d/a"), ("ls", "d"), ("tree", "d"), ("du", "d"), ("glob", "**"):
+        for words in ("ls", "d"), ("tree", "d"), ("du", "d"), ("glob", "**"), ("stat", "d/a"):
             site.knarr(*words)
         has(site.refused("mkdir", "d/a"), "exists")
         disk.answer()
