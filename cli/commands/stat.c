@@ -61,20 +61,13 @@ find_usual_owners(struct knarr *knarr, const char *uri)
     return usual;
 }
 
-static bool
-has_metadata_lines(const struct knarr_entry *entry)
-{
-    const struct view all = view_of(entry->attributes ? entry->attributes : "");
-
-    return attributes_ordinary(all).length < all.length;
-}
-
 /* A key that may not read the folder's top can still read the entry. The owner is then unknown. */
 static bool
 print_stat(void *context, const struct knarr_entry *entry)
 {
     const struct usual_owners *usual = context;
-    const bool is_in_folder = usual->are_known || has_metadata_lines(entry);
+    const bool is_in_folder = usual->are_known ||
+        (entry->attributes && attributes_have_metadata(view_of(entry->attributes)));
     struct metadata metadata = metadata_parse(entry, usual);
     struct json json = { stdout, false };
 
