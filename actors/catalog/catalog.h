@@ -254,6 +254,7 @@ void catalog_brief_rows_below(struct catalog *, const char *path, uint64_t posit
     catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
 bool catalog_has_uncertain(struct catalog *);
+bool catalog_has_uncertain_below(struct catalog *, const char *path);
 /* Return true if a path below exists, whatever becomes of the uncertain rows. */
 bool catalog_has_certain_below(struct catalog *, const char *path);
 /* Return the number of rows below a path, and the bytes of their longest path. */

@@ -142,6 +142,9 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(FILE_AFTER, "SELECT * FROM file WHERE position > ?1 ORDER BY position")              \
     STATEMENT(FILE_UNCERTAIN,                                                                      \
         "SELECT 1 FROM file INDEXED BY file_incomplete WHERE " IS_INCOMPLETE " AND is_uncertain")  \
+    STATEMENT(FILE_UNCERTAIN_BELOW,                                                                \
+        "SELECT 1 FROM file INDEXED BY file_incomplete"                                            \
+        " WHERE path > ?1 AND path < ?2 AND " IS_INCOMPLETE " AND is_uncertain")                   \
     STATEMENT(FILE_SIZE,                                                                           \
         "SELECT count(*), max(length(path)) FROM file"                                             \
         " WHERE path > ?1 AND path < ?2 AND " MAY_EXIST)                                           \

@@ -415,16 +415,28 @@ catalog_has_uncertain(struct catalog *self)
     return catalog_end_or_break(self, statement) && is_found;
 }
 
-bool
-catalog_has_certain_below(struct catalog *self, const char *path)
+static bool
+finds_row_below(struct catalog *self, enum statement which, const char *path)
 {
-    sqlite3_stmt *statement = catalog_begin(self, FILE_CERTAIN);
+    sqlite3_stmt *statement = catalog_begin(self, which);
     struct catalog_range range;
     bool is_found;
 
     catalog_bind_below(statement, 1, &range, path, "");
     is_found = catalog_step(statement);
     return catalog_end_or_break(self, statement) && is_found;
+}
+
+bool
+catalog_has_uncertain_below(struct catalog *self, const char *path)
+{
+    return finds_row_below(self, FILE_UNCERTAIN_BELOW, path);
+}
+
+bool
+catalog_has_certain_below(struct catalog *self, const char *path)
+{
+    return finds_row_below(self, FILE_CERTAIN, path);
 }
 
 uint64_t

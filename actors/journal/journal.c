@@ -94,14 +94,23 @@ on_commit(void *arg, struct envelope *envelope)
     changes_submit(arg, op);
 }
 
+static bool
+extend_waits(void *journal, const struct catalog_row *renewed)
+{
+    waits_extend(journal, renewed->path);
+    return true;
+}
+
 /* Complete the rows, and wake the parts that have waited for these rows. */
 static void
 on_inspected(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
+    const uint64_t position = catalog_head(self->catalog);
 
     inspection_take_answer(self, &envelope_message(envelope)->inspected,
         body_view(envelope_body(envelope)));
+    catalog_rows_after(self->catalog, position, extend_waits, self);
     for (unsigned b = 0; b < self->backup_count; b++)
         waits_review(self, b);
     offload_soon(self);

@@ -108,7 +108,6 @@ void feeds_offer_change(struct journal *, const struct op *, uint64_t position);
 
 /* waits.c */
 void waits_note_applied(struct journal *, unsigned backup, const char *path, uint64_t position);
-void waits_note_moved(struct journal *, const char *path); /* a rename has replaced a failed row */
 void waits_free(struct journal *);
 
 /* places.c */

@@ -132,7 +132,7 @@ note_applied(struct journal *self, unsigned b, const char *path, const struct me
     if (feed->failed > 0 && catalog_failed_delete(self->catalog, self->ids[b], path)) {
         feed->failed--;
         if (catalog_was_moved(self->catalog, path, 0))
-            waits_note_moved(self, path);
+            waits_extend(self, path);
     }
     if (has_failed_somewhere(self, path))
         feeds_retry_placeholders(self, path);

@@ -265,7 +265,7 @@ concerns(const struct wait *wait, const char *path)
 }
 
 void
-waits_note_moved(struct journal *self, const char *path)
+waits_extend(struct journal *self, const char *path)
 {
     for (struct wait *wait = self->feeds->waits; wait; wait = wait->next)
         if (concerns(wait, path))
@@ -660,7 +660,8 @@ lacks_tree(struct journal *self, const struct wait *wait, unsigned b, const stru
 {
     const struct feed *feed = &self->feeds->at[b];
     bool lacks = !top->path[1] || feed->suspects || feed_lacks(self, b, top) ||
-        find_obstacle(self, wait, b).is_found;
+        find_obstacle(self, wait, b).is_found ||
+        catalog_has_uncertain_below(self->catalog, top->path);
 
     if (!lacks && feed->record.cursor < wait->position)
         catalog_brief_rows_below(self->catalog, top->path, feed->record.cursor, note_any, &lacks);

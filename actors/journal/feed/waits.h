@@ -28,6 +28,11 @@
  */
 void waits_begin(struct journal *, const struct op *, uint64_t position, uint64_t held_until_ms);
 void waits_release(struct journal *, const char *directory);
+/*
+ * Extend the waits for the path to the end of the catalog, because their result is now in a later
+ * row: a rename has replaced a failed row, or the inspection has found what a failed change did.
+ */
+void waits_extend(struct journal *, const char *path);
 void waits_review(struct journal *, unsigned backup); /* the backup's state has changed */
 uint64_t waits_answer(struct journal *);              /* returns the next deadline */
 void waits_renumber(struct journal *, const unsigned old_index[]); /* after a reload */

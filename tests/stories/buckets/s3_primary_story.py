@@ -10,6 +10,8 @@ import socket
 import threading
 import time
 
+import pytest
+
 from proxy import Proxy
 from services import Ceph
 from support import ROOT, Site, backup, config_apply, files_in, has, redirects, replace, seconds_of, tree, until
@@ -24,6 +26,11 @@ BACKLOG = 400
 TIMEOUT_SECONDS = 20
 SILENT_SECONDS = 15  # of a lease, until another machine may take the primary
 DENIED = lambda ask: (403, [], b"<?xml version='1.0'?><Error><Code>AccessDenied</Code></Error>")
+
+
+def execute_and_fail(ask):
+    ask()
+    return 500, [], b""
 
 
 def test_clients_do_not_wait_for_each_other(site):
@@ -281,10 +288,6 @@ def test_a_server_sends_no_request_while_its_lease_is_not_renewed(site):
 
 def test_a_move_that_fails_halfway_loses_no_content(site):
     """The bucket deletes the source of a move, but answers with an error. Only a hash tells the two files apart."""
-    def execute_and_fail(ask):
-        ask()
-        return 500, [], b""
-
     with Ceph() as service, Proxy(service) as proxy:
         site.configure(agfs={"backend": "s3", "s3": store(proxy)["s3"]})
         site.start()
@@ -301,6 +304,37 @@ def test_a_move_that_fails_halfway_loses_no_content(site):
         site.in_sync()
         assert tree(site.path("b1/default/resources/tree")) == {b"equal": b"new text", b"longer": b"new text"}
         assert [site.knarr("read", "tree/" + name) for name in olds] == ["new text"] * 2
+
+
+@pytest.mark.parametrize("awaited", [(), ("tree",), ("tree/a",)], ids=["everything", "directory", "file"])
+def test_a_wait_includes_the_result_of_a_failed_change(site, awaited):
+    """The bucket removes a file, but answers with an error. Only during the wait can the server see that the file is gone."""
+    def hide_the_removal(method, path):
+        if "/tree/a" in path and method == "DELETE":
+            removed.set()
+            return execute_and_fail
+        return DENIED if "/tree/a" in path and removed.is_set() else None
+
+    removed = threading.Event()
+    with Ceph() as service, Proxy(service) as primary, Proxy(service) as copy:
+        site.configure([store(copy, prefix="copy")], agfs={"backend": "s3", "s3": store(primary)["s3"]})
+        site.start()
+        for name in "ab":
+            site.write(ROOT + "tree/" + name, name)
+        site.in_sync()
+        copy.choose_fault = lambda method, path: "refuse" if "/tree/a" in path else None
+        primary.choose_fault = hide_the_removal
+        site.refused("rm", "tree/a")
+        waiting = site.start_client("wait", *awaited)
+        time.sleep(1)
+        assert waiting.poll() is None, "the wait has ended before the server knew the result"
+        primary.choose_fault = lambda method, path: None
+        until(lambda: copy.failed["refuse"], "the backup tries to remove its copy")
+        time.sleep(1)
+        assert waiting.poll() is None, "the wait has ended before the backup had the result"
+        copy.choose_fault = lambda method, path: None
+        assert waiting.wait() == 0
+        assert "a" not in objects(service, "copy/default/resources/tree/")
 
 
 @with_primary_in_bucket
