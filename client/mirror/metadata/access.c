@@ -51,6 +51,8 @@ access_parse(const char *attributes)
             id_here(&row.owners[PRINCIPAL_GROUP], PRINCIPAL_GROUP),
             .has_acl = row.access.count > 0 || row.omitted & METADATA_ACL,
             .has_unusual_owner = attributes_get(attributes, OWNER_LINE).at };
+    else
+        self.group = ACCESS_NOBODY; /* it may have been an unusual one */
     metadata_fini(&row);
     return self;
 }

@@ -8,6 +8,7 @@
  *
  *     the entry                                     so
  *     has another group than the row names          group and others get only what both had
+ *     had a group that the row calls unknown        likewise
  *     has inherited an ACL that may give more       we remove that ACL
  *     had an ACL before                             it stays, and its mask opens nothing new
  *     replaces a file with an ACL                   the mask does not become the group's rights

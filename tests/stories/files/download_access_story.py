@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from support import MIB, LeftOut, content_of, has, metadata, needs_no_worker, needs_root, same, until
-from support.folders import keeping
+from support.folders import folder, keeping
 from support.trees import URI, make, serve
 from support.versions import moment
 
@@ -150,6 +150,17 @@ def test_the_rights_of_an_unusual_group_go_to_no_other(site):
     place(site, "share", 0o2755, group=TEAM)
     site.knarr("get", "-r", uri, "share")
     same([mode_of(site.path("share", name)) for name in ("salaries", "team")], ["0o664", "0o2770"])
+
+
+def test_the_rights_of_an_unknown_group_go_to_no_other(site):
+    """A backup does not learn the group of a file that it excludes."""
+    excluding = {**keeping(site), "excludes": [{"type": "FileExtensionPolicy", "extensions": ["tmp"]}]}
+    needs_root()
+    place(site, "source", 0o755)
+    place(site, "source/salaries.tmp", 0o660, group=TEAM, content=b"secret")
+    serve(site, excluding, knarr=folder(site))
+    site.knarr("get", "-r", URI, "got", "--at", moment(site))
+    same(mode_of(site.path("got/salaries.tmp")), "0o600")
 
 
 def test_recover_to_widens_nothing_in_a_directory_with_a_default_acl(site):
