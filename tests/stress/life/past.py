@@ -103,13 +103,20 @@ def differences_from(mark, files, modes):
     return {**mark.modes.differences(modes), **mark.model.files.differences(files)}
 
 
+def stored_metadata(life, mark):
+    """A plain backup does not learn the owner of a file that it excludes."""
+    excluded = {path for path in mark.model.files if not mark.model.holders(path) & life.model.backups}
+    return {path: entry for path, entry in mark.metadata.items() if path not in excluded}
+
+
 def download(life, mark):
     target = life.real.site.path("past")
     result = life.real.run("get", "-r", ROOT, target, "--at", mark.time)
     files, modes, metadata = files_below(target), modes_below(target), owners.on_disk(target, folder.TOP)
     shared = metadata.keys() & mark.metadata
-    for path in shared:  # with another group, the mode may be narrower
-        if mark.metadata[path].group != metadata[path].group and not modes[path] & ~mark.modes[path]:
+    stored = stored_metadata(life, mark)
+    for path in shared:  # with another group, or an unknown one, the mode may be narrower
+        if (path not in stored or stored[path].group != metadata[path].group) and not modes[path] & ~mark.modes[path]:
             modes[path] = mark.modes[path]
     wider = {path: "open to more people" for path in shared if owners.gives_more(metadata[path], mark.metadata[path])}
     is_right_or_says_so(life, mark, result, files, {**wider, **differences_from(mark, files, modes)})
@@ -144,7 +151,7 @@ def restore_folder(life, mark, top, *flags):
     folder.settle(life)
     found, expected = life.model.files, Files({path: mark.model.files[path] for path in mark.model.files.within(top)})
     grown = {path for path, content in expected.items() if found.get(path, b"").startswith(content) and found.get(path, content) != content}
-    differences = {**owners.differences(mark.metadata, folder.metadata(life.real)), **expected.differences(found)}
+    differences = {**owners.differences(stored_metadata(life, mark), folder.metadata(life.real)), **expected.differences(found)}
     differences = {path: how for path, how in differences.items() if is_within(path, top) and how != "extra" and path not in grown}
     is_right_or_says_so(life, mark, (answer.code, answer.text.replace(life.real.site.directory, ROOT)), found, differences)
 
@@ -161,4 +168,5 @@ def recover_without_primary(life, mark):
         real.start()
         files, modes = real.files(), real.modes()
         metadata = folder.restore_after_fire(life, real) if mark.metadata else {}
-    is_right_or_says_so(life, mark, result, files, {**owners.differences(mark.metadata, metadata), **differences_from(mark, files, modes)})
+    differences = {**owners.differences(stored_metadata(life, mark), metadata), **differences_from(mark, files, modes)}
+    is_right_or_says_so(life, mark, result, files, differences)
