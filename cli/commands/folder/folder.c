@@ -413,6 +413,36 @@ refuse_unconfirmed(const struct folder *folder, const char *word)
         directory.text, directory.text, shell_word(word).text);
 }
 
+static bool
+holds_the_same(const struct folder *one, const struct folder *other)
+{
+    return one->state.held == other->state.held && strcmp(one->held_paths, other->held_paths) == 0;
+}
+
+/*
+ * Return true once the watcher has given up the held paths. It does so only if the server's list,
+ * which may be some seconds old, is still exact. After a restore, for example, it is not.
+ */
+static bool
+await_acceptance(struct knarr *knarr, const struct folder *listed)
+{
+    const uint64_t until_ms = clock_ms() + FOLDER_SILENCE_MS;
+    struct folders now = { NULL, 0 };
+    bool is_alive, is_accepted;
+
+    do {
+        struct knarr_result result;
+
+        usleep(POLL_MS * 1000);
+        is_alive = folders_ask(knarr, listed->uri, FOLDER_LIST, &now, &result) == KNARR_DONE &&
+            now.count > 0 && now.at->state.watcher == WATCHER_ALIVE;
+        knarr_result_clear(&result);
+    } while (is_alive && holds_the_same(now.at, listed) && clock_ms() < until_ms);
+    is_accepted = is_alive && now.at->state.held == 0;
+    folders_fini(&now);
+    return is_accepted;
+}
+
 static enum exit_code
 accept_losses(const struct call *call, const struct folder *folder, bool is_confirmed)
 {
@@ -420,6 +450,7 @@ accept_losses(const struct call *call, const struct folder *folder, bool is_conf
     FILE *notes = options.json ? stderr : stdout;
     struct folders accepted = { NULL, 0 };
     struct knarr_result result;
+    enum exit_code code;
 
     if (folder->state.held == 0 && folder->state.lost == 0) {
         print(folder);
@@ -432,14 +463,22 @@ accept_losses(const struct call *call, const struct folder *folder, bool is_conf
         fflush(stdout);
         return refuse_unconfirmed(folder, call->arguments[0]);
     }
-    if (folders_ask(call->knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result) == KNARR_DONE &&
-        accepted.count > 0) {
-        print(accepted.at);
-        text_line(notes,
-            "Accepted. Backups with keep_days keep the earlier versions for that many days.");
+    folders_ask(call->knarr, folder->uri, FOLDER_ACCEPT, &accepted, &result);
+    code = call_end(&result);
+    if (code == EXIT_DONE && accepted.count > 0) {
+        if (accepted.at->state.held == 0 || await_acceptance(call->knarr, accepted.at)) {
+            print(accepted.at);
+            text_line(notes,
+                "Accepted. Backups with keep_days keep the earlier versions for that many days.");
+        } else {
+            code = call_failed("the watcher has not confirmed that, perhaps because the folder "
+                               "has just changed. To see what is left: " CMD
+                               "knarr folder accept %s" CMD_END,
+                shell_word(call->arguments[0]).text);
+        }
     }
     folders_fini(&accepted);
-    return call_end(&result);
+    return code;
 }
 
 const struct poptOption folder_watch_options[] = {

@@ -693,6 +693,21 @@ def test_a_folder_that_was_emptied_unseen_removes_nothing(site):
 
 
 @pytest.mark.slow
+def test_accept_fails_if_its_list_is_out_of_date(site):
+    """The watcher reports only a second later that a file is back. If that report still comes first, the command succeeds at once."""
+    guarded(site, {"back": b"b", "gone": b"g"}, {"new": b"n"})
+    await_finding(site, "2 paths that the folder lacks")
+    make(site, {"back": b"b"})
+    make(site, {"later": b"l"})
+    arrives(site, "later", b"l")
+    first = site.run("folder", "accept", URI, "--yes")
+    if first.returncode != 0:
+        has(first.stderr.decode(), "has not confirmed", "knarr folder accept")
+        assert os.path.exists(on(site, "primary", "gone"))
+        has(site.knarr("folder", "accept", URI, "--yes"), "gone", "Accepted")
+    is_exact(site)
+
+
 def test_accept_also_names_an_unreadable_directory(site):
     needs_root()
     make(site, {"d/only": b"the only copy", "junk": b"j"}, "old")
