@@ -131,6 +131,17 @@ class Rescue:
         life.expected -= {(code, None) for code in ALARMS}
         return words
 
+    def accept(self, words):
+        """Just after a restore, the server's list of the held paths is out of date."""
+        poll(lambda: self.real.run(*words, "--yes")[0] == 0, "the watcher confirms the acceptance")
+
+    def give_up_lost_files(self):
+        """Without a second copy, a large file is gone if it had reached no backup. check_victim() judges which files these are."""
+        advice = re.search("Otherwise give it up: knarr (.*)", self.outputs[-1])
+        if advice and not self.life.keeps_copy:
+            self.accept(user.words_of(advice[1]))
+            self.life.removed += len(self.victims)
+
     def follow_advice(self):
         """The user repeats a command that was interrupted, or that lacked the backups. Then she asks the status again."""
         words = self.reach_undo()
@@ -145,11 +156,12 @@ class Rescue:
             self.run(words)
         healing.end_outages(self.life)
         for _ in range(ROUNDS_MAX):
+            self.give_up_lost_files()
             self.day.settle()
             self.real.site.in_sync()
             advice = self.alarm()
             if not advice and self.old_undo:
-                self.real.knarr(*self.any_alarm()[-1].words, "--yes")
+                self.accept(self.any_alarm()[-1].words)
                 self.life.removed += len(self.victims)
             if not advice:
                 return
@@ -157,7 +169,7 @@ class Rescue:
         needs_a_time = self.twist == "slow" and "Restore your own with a later time" in self.outputs[-1]
         if all(map(self.is_backed_up, self.victims)) and not needs_a_time:
             self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
-        self.real.knarr(*advice[-1].words, "--yes")
+        self.accept(advice[-1].words)
         self.life.removed += len(self.victims)  # the attacker's files now count, so their removal may raise an alarm
 
     # ---- the judgement ---------------------------------------------------------------------
