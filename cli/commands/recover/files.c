@@ -203,9 +203,26 @@ choose_path(void *context, const struct named_file *named)
     free(usual);
 }
 
+/* Return true if an interrupted attempt has left the file: it is empty, or has one of our keys. */
+static bool
+is_own_draft(const struct recovery *self, const char *path)
+{
+    struct keys *found = NULL;
+    struct report ignored;
+    struct stat file;
+    const bool is_own = lstat(path, &file) == 0 && S_ISREG(file.st_mode) &&
+        file.st_uid == geteuid() &&
+        (file.st_size == 0 ||
+            (keys_read(path, &found, &ignored) == DONE &&
+                root_keys_include(self->keys, keys_id(found, 0))));
+
+    keys_free(&found);
+    return is_own;
+}
+
 /* Return true if keys_save() would replace a file beside the path that may belong to somebody else. */
 static bool
-has_neighbour(const char *path)
+has_neighbour(const struct recovery *self, const char *path)
 {
     const char *const endings[] = { ".new", ".retired.new", places_exists(path) ? NULL : ".retired",
         NULL };
@@ -214,7 +231,7 @@ has_neighbour(const char *path)
     for (const char *const *ending = endings; *ending; ending++) {
         char *neighbour = memory_print("%s%s", path, *ending);
 
-        has |= places_exists(neighbour);
+        has |= places_exists(neighbour) && !is_own_draft(self, neighbour);
         free(neighbour);
     }
     return has;
@@ -236,7 +253,7 @@ can_hold_key(const struct recovery *self, const char *path)
 
     keys_free(&found);
     free(usual);
-    return can && (is_usual || self->keeps_file || !has_neighbour(path));
+    return can && (is_usual || self->keeps_file || !has_neighbour(self, path));
 }
 
 static bool

@@ -286,6 +286,22 @@ def test_files_that_did_not_fit_go_to_the_directory_of_the_next_attempt(site):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("draft", ["empty", "complete", "foreign"])
+def test_the_key_returns_to_its_place_after_an_interrupted_attempt(site, draft):
+    """A kill has left the draft of the key file. A file of that name with other content is not ours to replace."""
+    key = two_backups(site)
+    burn(site)
+    place = site.path("machine/keys/master.key")
+    content = {"empty": b"", "complete": content_of(key).strip(), "foreign": b"ab" * 32}[draft]
+    os.makedirs(os.path.dirname(place))
+    with open(os.open(place + ".new", os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+        file.write(content)
+    recover(site, "--key", key)
+    left = {name: content_of(site.path("machine/keys", name)).strip() for name in os.listdir(site.path("machine/keys"))}
+    assert left == ({"master.key.new": content} if draft == "foreign" else {"master.key": content_of(key).strip()})
+
+
+@pytest.mark.slow
 def test_the_doctor_and_a_start_name_the_way_back_from_a_dead_disk(site):
     two_backups(site)
     site.stop()
