@@ -99,16 +99,19 @@ def insist(life, *words, is_expected=lambda advice: True):
 
 
 def complete(life, *words, meanwhile=lambda: None):
-    """Runs a restore, and then the command that completes it. Returns the last answer."""
-    answer = ask(life, *words)
-    if INCOMPLETE in answer.text:
+    """Runs a restore, and then the command that completes it, which may in turn ask for --yes.
+    Returns the last answer, with the text of both completions."""
+    answer, texts = ask(life, *words), []
+    while INCOMPLETE in answer.text:
+        completions = [advice for advice in answer.advice if advice[0] == "restore" and "--overwrite" in advice]
+        if texts and ("--yes" not in completions[-1] or "--yes" in words):
+            life.fail("advice does not help", answer.text)
         meanwhile()
         life.advice.append("restore, to complete it")
-        completions = [advice for advice in answer.advice if advice[0] == "restore" and "--overwrite" in advice]
-        answer = ask(life, *completions[-1])  # the earlier ones bring single files
-    if INCOMPLETE in answer.text:
-        life.fail("advice does not help", answer.text)
-    return answer
+        words = completions[-1]  # the earlier ones bring single files
+        answer = ask(life, *words)
+        texts.append(answer.text)
+    return answer._replace(text="".join(texts)) if texts else answer
 
 
 # ---- the status ------------------------------------------------------------------------------
