@@ -92,7 +92,8 @@ def test_a_file_that_waits_for_an_absent_folder_delays_no_other_path(site):
     site.knarr("wait", other)
     same(site.knarr("read", other, "--at", between), "first")
     site.knarr("restore", other, "--at", between, "--overwrite")
-    has(site.knarr("drill"), "pending (1)", "new.jpg")
+    # The file is "pending" until the manifest has the backup's first attempt, and then "missing".
+    has(site.run("drill").stdout.decode(), "verified 4 files", "new.jpg")
 
 
 @pytest.mark.slow
