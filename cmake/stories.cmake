@@ -384,4 +384,6 @@ stress(crash_sweep_swift crashes BUSY crash_sweep --jobs 4 --kills 100 --store s
 stress(powercut powercuts BUSY powercut --cuts 300)
 stress(each_sync_matters powercuts BUSY each_sync_matters)
 stress(uml_cuts powercuts BUSY uml_cuts --cuts 5)
-program_test(mutants mutants BUSY ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR})
+foreach(half 1 2)
+  program_test(mutants_${half} mutants_${half} BUSY ${CMAKE_SOURCE_DIR}/tests/mutants/run ${CMAKE_BINARY_DIR} --half ${half})
+endforeach()
