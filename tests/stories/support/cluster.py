@@ -172,7 +172,7 @@ class Rig(Cluster):
             return [node["name"] for node in self.state()["nodes"] if node["complete"]] == self.running()
 
         until(are_complete, "all nodes are complete")
-        return self.leader()
+        return until(self.leader, "etcd names the leader")
 
     def file(self, name, path):
         return self.path(name, "data/viking/default/resources", path)
