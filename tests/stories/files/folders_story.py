@@ -708,6 +708,7 @@ def test_accept_fails_if_its_list_is_out_of_date(site):
     is_exact(site)
 
 
+@pytest.mark.slow
 def test_accept_also_names_an_unreadable_directory(site):
     needs_root()
     make(site, {"d/only": b"the only copy", "junk": b"j"}, "old")
