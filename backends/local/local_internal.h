@@ -45,12 +45,15 @@ enum {
 
 /* An open directory in which changes happen. */
 struct parent {
+    struct backend *backend;
     int fd;
+    ino_t inode;
     unsigned references;
     uint64_t generation;  /* of the backend when it was opened */
     uint64_t verified_ns; /* when the path last led to this directory */
     /* `is_lent`: we have added the missing write permission for now (local_rights.c). */
     bool is_read_only, is_lent;
+    struct parent *next_lent;
     mode_t mode_asked; /* a file was created here with this mode */
     mode_t mode_got;   /* and got this mode, after umask and default ACLs */
     size_t length;
@@ -97,6 +100,7 @@ struct backend {
 
     struct parent *top;                  /* the root */
     struct parent *parents[PARENTS_MAX]; /* most recently used first */
+    struct parent *lent;                 /* a list of those with is_lent, cached or not */
     uint64_t generation;                 /* increases when a directory is moved or removed */
 
     struct open_file *notes; /* what the next flush must sync; see notes_add() */
@@ -115,7 +119,6 @@ struct backend {
     /* Wall times: a sweep deletes the trash from before swept_ns; trash_ns is in the last name. */
     uint64_t swept_ns, trash_ns;
     bool has_leftovers; /* a tree in the trash could not be deleted */
-    bool has_lent;      /* some parent has is_lent set */
 };
 
 /* Fail with a report that names the action, the path and the root. */
@@ -166,6 +169,7 @@ void directory_at(int dir, const char *name, void (*act)(int fd)); /* act: lend 
 enum outcome parent_open(struct backend *, const char *path, bool make, struct parent **,
     struct report *);
 void parent_release(struct parent **);
+void parent_lend(struct parent *); /* like directory_lend, until the parent closes */
 bool parent_is_current(const struct backend *, const struct parent *);
 void parents_forget(struct backend *); /* before a directory is moved or removed */
 

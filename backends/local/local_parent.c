@@ -8,6 +8,9 @@
  * A cached directory is valid until a directory is moved or removed. The handle tracks its own
  * changes with `generation`. Changes by other processes are noticed after PARENT_TRUST_MS. A child
  * inherits the verification time of the parent through which the child was opened.
+ *
+ * So a directory may be open several times: an expired parent stays in the cache, or an upload still
+ * holds it. A lent write permission (local_rights.c) is taken back when the last of them closes.
  */
 #include "backends/local/local_internal.h"
 
@@ -27,6 +30,31 @@ parent_is_current(const struct backend *self, const struct parent *parent)
 }
 
 void
+parent_lend(struct parent *self)
+{
+    directory_lend(self->fd);
+    if (self->is_lent)
+        return;
+    self->is_lent = true;
+    self->next_lent = self->backend->lent;
+    self->backend->lent = self;
+}
+
+static void
+end_loan(struct parent *self)
+{
+    struct parent **link = &self->backend->lent;
+
+    while (*link != self)
+        link = &(*link)->next_lent;
+    *link = self->next_lent;
+    for (const struct parent *other = self->backend->lent; other; other = other->next_lent)
+        if (other->inode == self->inode)
+            return;
+    directory_restore(self->fd);
+}
+
+void
 parent_release(struct parent **parent)
 {
     struct parent *self = *parent;
@@ -35,7 +63,7 @@ parent_release(struct parent **parent)
     if (!self || --self->references > 0)
         return;
     if (self->is_lent)
-        directory_restore(self->fd);
+        end_loan(self);
     if (self->fd >= 0)
         disk->close(self->fd);
     free(self);
@@ -45,7 +73,6 @@ void
 parents_forget(struct backend *self)
 {
     self->generation++;
-    self->has_lent = false;
     for (size_t i = 0; i < PARENTS_MAX; i++)
         parent_release(&self->parents[i]);
 }
@@ -89,6 +116,7 @@ parent_new(struct backend *self, const struct parent *above, int fd, const char 
 {
     struct parent *parent = memory_new(sizeof *parent + length + 1);
 
+    parent->backend = self;
     parent->fd = fd;
     parent->references = 2; /* the caller's and the cache's */
     parent->generation = self->generation;
@@ -102,12 +130,10 @@ parent_new(struct backend *self, const struct parent *above, int fd, const char 
 }
 
 static void
-lend(struct backend *self, struct parent *parent)
+make_writable(struct parent *parent)
 {
-    if (!parent->is_read_only || parent->is_lent)
-        return;
-    directory_lend(parent->fd);
-    parent->is_lent = self->has_lent = true;
+    if (parent->is_read_only && !parent->is_lent)
+        parent_lend(parent);
 }
 
 /* Clear the way for the directory `name` after opening it failed with `error`. */
@@ -131,7 +157,7 @@ open_part(struct backend *self, struct parent *above, const char *name, bool mak
 
         if (fd >= 0 || !make || tries == TRIES_MAX)
             return fd;
-        lend(self, above);
+        make_writable(above);
         notes_add(self, view_of(above->path));
         self->root_changes += above == self->top;
         if (make_part(above->fd, name, error) != 0)
@@ -174,9 +200,10 @@ step(struct backend *self, struct parent *above, const char *path, bool make, st
         return outcome;
     }
     *below = parent_new(self, above, fd, path, length);
+    (*below)->inode = found.st_ino;
     (*below)->is_read_only = !(mode_of(&found) & S_IWUSR) && !self->limits.has_no_modes;
-    (*below)->is_lent = found.st_mode & S_ISUID;
-    self->has_lent = self->has_lent || (*below)->is_lent;
+    if (found.st_mode & S_ISUID) /* lent by another parent, or before a crash */
+        parent_lend(*below);
     return DONE;
 }
 
@@ -196,7 +223,7 @@ walk(struct backend *self, const char *path, bool make, struct parent **found,
             return outcome;
         at = below;
     }
-    lend(self, at);
+    make_writable(at);
     *found = at;
     return DONE;
 }

@@ -284,7 +284,7 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
         struct open_file *const notes = self->notes;
 
         self->flushes_begun++;
-        if (self->has_lent)
+        if (self->lent)
             parents_forget(self); /* restore the modes before the sync */
         self->notes = NULL;       /* a change during the sync needs the next flush */
         self->lacks_notes = false;

@@ -178,9 +178,8 @@ temporary_drop(struct temporary *temporary)
     temporary->fd = -1;
     if (!temporary->is_unnamed && !temporary->is_partial &&
         disk->unlinkat(temporary->parent->fd, temporary->name, 0) != 0 && errno == EACCES) {
-        directory_lend(temporary->parent->fd); /* the mode has changed meanwhile */
+        parent_lend(temporary->parent); /* the mode has changed meanwhile */
         disk->unlinkat(temporary->parent->fd, temporary->name, 0);
-        temporary->parent->is_lent = true;
     }
     parent_release(&temporary->parent);
 }

@@ -1,5 +1,6 @@
 /* The server is not root, and the directories have no write permission for their owner. */
 
+#include "backends/local/local_internal.h"
 #include "base/memory.h"
 #include "tests/backends/support/folder.h"
 #include "tests/backends/support/scene.h"
@@ -97,6 +98,47 @@ read_only_directories_are_removed_completely(void)
     scene_end(&scene);
 }
 
+/* The cache holds the directory twice, and evicts the expired entry while the other is in use. */
+static void
+a_directory_that_was_opened_again_stays_writable(void)
+{
+    struct scene scene;
+
+    begin_closed(&scene);
+    check(put(&scene, "/mod/f", "x") == DONE);
+    usleep(2 * PARENT_TRUST_MS * 1000);
+    for (int i = 0; i < 2 * PARENTS_MAX; i++) {
+        char *path = memory_print("/mod/%d/f", i);
+
+        check(put(&scene, path, "x") == DONE);
+        free(path);
+    }
+    check(flush(&scene) == DONE && mode_on_disk(&scene, "/mod") == 0555);
+    scene_end(&scene);
+}
+
+static void
+the_end_of_one_upload_leaves_the_directory_writable_for_the_others(void)
+{
+    struct change file = { .kind = PUT, .path = "/mod/f", .mode = 0644, .size = 1 };
+    struct scene scene;
+    struct act first, second;
+
+    begin_closed(&scene);
+    check(put(&scene, "/mod/f", "x") == DONE && put(&scene, "/mod/g", "x") == DONE);
+    act_begin(&first, &scene, file);
+    check(flush(&scene) == DONE); /* empties the cache */
+    file.path = "/mod/g";
+    act_begin(&second, &scene, file);
+    act_write(&first, "1", 1);
+    check(act_wait(&first) == DONE);
+    act_write(&second, "2", 1);
+    check(act_wait(&second) == DONE && put(&scene, "/mod/h", "3") == DONE);
+    check(is_file(&scene, "/mod/f", "1") && is_file(&scene, "/mod/g", "2"));
+    check(flush(&scene) == DONE && mode_on_disk(&scene, "/mod") == 0555);
+    scene_end(&scene);
+}
+
 /* The state after a crash between lending the write permission and restoring the mode. */
 static void
 a_lent_write_permission_is_not_reported(void)
@@ -131,6 +173,10 @@ static const struct test tests[] = {
     { "read-only directories can be moved", read_only_directories_can_be_moved },
     { "read-only directories are removed completely",
         read_only_directories_are_removed_completely },
+    { "a directory that was opened again stays writable",
+        a_directory_that_was_opened_again_stays_writable },
+    { "the end of one upload leaves the directory writable for the others",
+        the_end_of_one_upload_leaves_the_directory_writable_for_the_others },
     { "a lent write permission is not reported", a_lent_write_permission_is_not_reported },
     { "an unreadable file can get a new mode", an_unreadable_file_can_get_a_new_mode },
 };
