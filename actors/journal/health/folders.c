@@ -518,6 +518,9 @@ take_report(struct journal *self, struct watched_folder *folder,
         *folder->trouble ? folder->code : HEALTH_CODES);
     folder->held = is_new ? 0 : m->held;
     folder->held_hash = is_new ? 0 : m->held_hash;
+    /* A watcher that starts or compares holds nothing, so it will ignore an order to accept. */
+    if (m->accepted != folder->accepts && folder->held == 0 && *folder->trouble)
+        folder->accepted_hash = 0;
     snprintf(folder->held_paths, sizeof folder->held_paths, "%.*s",
         VIEW(is_new ? view_of("") : m->held_paths));
     feeds_note_held(self, folder->path, folder->held, folder->held_paths);

@@ -421,7 +421,8 @@ holds_the_same(const struct folder *one, const struct folder *other)
 
 /*
  * Return true once the watcher has given up the held paths. It does so only if the server's list,
- * which may be some seconds old, is still exact. After a restore, for example, it is not.
+ * which may be some seconds old, is still exact. After a restore, for example, it is not. If the
+ * watcher was busy comparing, the server has cleared accepted_hash.
  */
 static bool
 await_acceptance(struct knarr *knarr, const struct folder *listed)
@@ -438,7 +439,7 @@ await_acceptance(struct knarr *knarr, const struct folder *listed)
             now.count > 0 && now.at->state.watcher == WATCHER_ALIVE;
         knarr_result_clear(&result);
     } while (is_alive && holds_the_same(now.at, listed) && clock_ms() < until_ms);
-    is_accepted = is_alive && now.at->state.held == 0;
+    is_accepted = is_alive && now.at->state.held == 0 && now.at->state.accepted_hash != 0;
     folders_fini(&now);
     return is_accepted;
 }

@@ -709,6 +709,23 @@ def test_accept_fails_if_its_list_is_out_of_date(site):
 
 
 @pytest.mark.slow
+@pytest.mark.slow
+def test_accept_fails_if_the_watcher_dies_before_it_gets_the_order(site):
+    """Its successor holds no path until it has compared the folder, which must not pass for consent."""
+    guarded(site, {"gone": b"g"}, {"new": b"n"})
+    await_finding(site, "1 path that the folder lacks")
+    watcher = int(children(site)[0])
+    os.kill(watcher, signal.SIGSTOP)
+    make(site, {"d/%d" % number: b"x" for number in range(1000)})  # so that the comparison takes a while
+    accepting = site.start_client("folder", "accept", URI, "--yes")
+    until(lambda: "nanosleep" in content_of("/proc/%d/wchan" % accepting.pid).decode(), "the command waits for the watcher")
+    os.kill(watcher, signal.SIGKILL)
+    assert accepting.wait() == 1
+    await_finding(site, "1 path that the folder lacks")
+    has(site.knarr("folder", "accept", URI, "--yes"), "gone", "Accepted")
+    is_exact(site)
+
+
 def test_accept_also_names_an_unreadable_directory(site):
     needs_root()
     make(site, {"d/only": b"the only copy", "junk": b"j"}, "old")
