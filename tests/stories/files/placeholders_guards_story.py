@@ -93,7 +93,8 @@ def test_a_file_that_waits_for_an_absent_folder_delays_no_other_path(site):
     same(site.knarr("read", other, "--at", between), "first")
     site.knarr("restore", other, "--at", between, "--overwrite")
     # The file is "pending" until the manifest has the backup's first attempt, and then "missing".
-    has(site.run("drill").stdout.decode(), "verified 4 files", "new.jpg")
+    until(lambda: site.run("drill").returncode == 1, "the drill fails")
+    has(site.run("drill").stdout.decode(), "verified 4 files", "missing", "new.jpg")
 
 
 @pytest.mark.slow
