@@ -106,7 +106,7 @@ def differences_from(mark, files, modes):
 def stored_metadata(life, mark):
     """A plain backup does not learn the owner of a file that it excludes."""
     excluded = {path for path in mark.model.files if not mark.model.holders(path) & life.model.backups}
-    return {path: entry for path, entry in mark.metadata.items() if path not in excluded}
+    return {path: entry for path, entry in mark.metadata.items() if mark.model.is_encrypted or path not in excluded}
 
 
 def download(life, mark):
