@@ -18,6 +18,7 @@ import race
 import user
 from installation import files_below, modes_below
 from model import ROOT, Files, is_within
+from support import content_of
 
 UNCOVERED = re.compile("no backup reaches|no backup's history covers|nothing can be recovered|keeps no versions")
 LOSSES = ("recover", "recover_consistent", "take_over", "promote_after_loss", "lose_catalog", "lose_in_outage", "burn_after_move")
@@ -28,6 +29,12 @@ DAILY_VERSIONS = 3  # as in actors/manifest/thinning.h
 
 def is_announced(path, text):
     return UNCOVERED.search(text) or re.search(r"/resources/%s(?![\w/.])" % re.escape(path), text)
+
+
+def with_whole_list(code, text):
+    """A recovery prints ten paths of a kind, and leaves the others to its log."""
+    logs = set(re.findall(r"more: see (\S+)", text))
+    return code, text + "".join(content_of(log).decode() for log in logs)
 
 
 def doubted_paths(text):
@@ -162,7 +169,7 @@ def recover_without_primary(life, mark):
     real.stop()
     folder.unplug(life)
     real.erase("all")
-    result = real.run("recover", "--at", mark.time)
+    result = with_whole_list(*real.run("recover", "--at", mark.time))
     files = modes = metadata = {}
     if not re.search("nothing can be recovered|keeps no versions", result[1]):
         real.start()
