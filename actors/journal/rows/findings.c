@@ -172,10 +172,11 @@ finding_clear(struct journal *self, unsigned place, const char *path)
 
     if (kind == FINDING_KINDS)
         return;
-    /* See "a crash does not undo a rescue" in tests/stories/promotion/unreplicated_story.py. */
-    if (kind == FINDING_UNREPLICATED)
-        journal_commit_soon(self);
     catalog_finding_delete(self->catalog, place_id(self, place), path);
+    /* A crash should neither undo a rescue, nor bring back a problem that the status has dropped. */
+    if (kind == FINDING_UNREPLICATED ||
+        (is_fault(kind) && catalog_finding_count(self->catalog, place_id(self, place), kind) == 0))
+        journal_commit_soon(self);
     for (unsigned b = 0; place == 0 && b < self->backup_count; b++)
         if (catalog_finding_at(self->catalog, self->ids[b], path) == FINDING_LOST)
             catalog_finding_delete(self->catalog, self->ids[b], path);

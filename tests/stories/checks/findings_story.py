@@ -12,6 +12,7 @@ from support import (AT_WORKERS, ROOT, SAMPLE_STEP, backup, content_of, encrypti
 from support.buckets import bucket, store
 from support.damage import LARGE, PRIMARY, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
 from support.gateway import ask, metrics_with, serve
+from support.health import await_saved_end
 
 
 def check(site, code=1):
@@ -216,6 +217,20 @@ def test_versions_and_their_keys_are_scanned(site):
     check(site)
     rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
     has(site.knarr("verify", "--content", code=1), "1 file damaged among the kept versions")
+
+
+def test_a_crash_does_not_bring_back_the_finding_of_a_version_that_was_given_up(site):
+    site.configure([backup("b1", site.path("b1"), keep_days=7)], knarr={"checkpoint_interval_ms": 3600000})
+    site.start()
+    for content in b"first", b"second":
+        put(site, "a", content)
+    rot(min(filter(os.path.getsize, glob.glob(site.path("b1/.knarr-prior/*")))), -1)
+    has(site.knarr("verify", "--content", code=1), "1 file damaged among the kept versions")
+    site.knarr("backup", "prune", "b1", "--yes")
+    await_saved_end(site, ".knarr-prior")
+    site.stop(signal.SIGKILL)
+    site.start()
+    assert "damaged" not in site.run("status").stdout.decode()
 
 
 def test_an_audit_reports_versions_from_before_the_encryption(site):

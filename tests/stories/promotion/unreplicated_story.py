@@ -1,10 +1,8 @@
 """A place returns with writes that a recovery passes over, or that have no path yet. They stay until the user has them."""
 
-import contextlib
 import os
 import shutil
 import signal
-import sqlite3
 
 import pytest
 
@@ -12,7 +10,7 @@ from support import MIB, ROOT, backup, content_of, encryption, has, replace, unt
 from support.buckets import store
 from support.disks import Mounted
 from support.expect import needs_no_worker
-from support.health import codes, disk, ends_ok, expect, follow
+from support.health import await_saved_end, codes, disk, ends_ok, expect, follow
 from support.places import start_is_refused
 from support.promotion import is_healthy, stored
 from support.workers import Worker
@@ -139,19 +137,12 @@ def test_recover_from_says_how_to_go_on_with_a_full_primary(site, way):
 
 
 def test_a_crash_does_not_undo_a_rescue(site):
-    def has_saved():
-        """A copy of the catalog may be torn."""
-        for name in "catalog.db", "catalog.db-wal":
-            shutil.copy(site.path("data/.knarr", name), site.directory)
-        with contextlib.suppress(sqlite3.DatabaseError), contextlib.closing(sqlite3.connect(site.path("catalog.db"))) as catalog:
-            return not any("unreplicated" in str(row) for row in catalog.execute("SELECT path FROM finding"))
-
     pass_over_one_write(site)
     site.knarr("recover", "--from", "b", code=1)
     site.knarr("config", "set", "knarr.checkpoint_interval_ms", "3600000")
     site.start()
     assert rescue(site, "primary", 1) == {"log": "late"}
-    until(has_saved, "the catalog has saved the rescue")
+    await_saved_end(site, "unreplicated")
     site.stop(signal.SIGKILL)
     site.start()
     assert "files_unreplicated" not in codes(site)

@@ -7,7 +7,10 @@
 `site` is a Site, or the Rig of a cluster. health_story.py demands an expect() for each row of base/health/codes.def.
 """
 
+import contextlib
 import json
+import shutil
+import sqlite3
 import time
 
 from support import ROOT, backup, has, same, until
@@ -84,3 +87,15 @@ def begin(site, *items, **more):
     site.configure(list(items) or None, **more)
     site.start()
     site.in_sync()
+
+
+def await_saved_end(site, part):
+    """Waits until the catalog on the disk has no finding with this part in its path."""
+    def is_saved():
+        """A copy of the catalog may be torn."""
+        for name in "catalog.db", "catalog.db-wal":
+            shutil.copy(site.path("data/.knarr", name), site.directory)
+        with contextlib.suppress(sqlite3.DatabaseError), contextlib.closing(sqlite3.connect(site.path("catalog.db"))) as catalog:
+            return not any(part in str(row) for row in catalog.execute("SELECT path FROM finding"))
+
+    until(is_saved, "the catalog has saved the end of the finding")
