@@ -747,6 +747,12 @@ def erase(life, part):
     life.expect(LOST_FILES, life.uncompared - life.model.backups)
 
 
+def names_only_stages(text):
+    """A power cut may bring back the stage of a replaced file. Without the journal, it looks like a last write that restored the file."""
+    paths = re.findall(r"^    (\S*/\S+)$", text, re.M)
+    return re.findall(r"^(\w+) \(\d+\):", text, re.M) == ["unreplicated"] and all("/unnamed-" in path for path in paths)
+
+
 def lose(life, part, timing, command, is_consistent=False, fenced=None):
     """Loses a part of the workspace, runs the command, and continues with the files that come back."""
     real = life.real
@@ -760,12 +766,12 @@ def lose(life, part, timing, command, is_consistent=False, fenced=None):
     erase(life, part)
     survivors = real.copies("primary") if part == "catalog" and real.has_images and "primary" in real.disks else ()
     code, text = command()
-    if code != 0 and not is_lagging:
+    if code != 0 and not is_lagging and not (real.has_images and names_only_stages(text)):
         life.fail("complete recovery fails", text)
     life.note_missing(text)
     if is_lagging:
         life.uncompared |= life.model.backups
-    if is_lagging and "/unnamed-" in text:  # only the journal knew that a client had replaced this large write before a backup got it
+    if "/unnamed-" in text:  # only the journal knew that a client had replaced this large write
         life.expect("files_unreplicated", ["primary"])
     if real.has_images and "missing (" in text:  # the power cut may have left a torn copy of such a file
         life.expect(LOST_FILES, life.model.backups)
