@@ -21,29 +21,28 @@ is_growing(const struct snapshot_entry *copy, const struct value *longer)
 }
 
 /*
- * Return true if the backup has the content: under any name, or as the head of a file with appended
- * bytes.
+ * Return true if the backup has the file's first `head` bytes: under any name, or in a later version
+ * whose changes have all come behind them.
  */
 static bool
-has_content(const struct snapshot *copy, const struct value *file)
+has_content(const struct snapshot *copy, const struct value *file, uint64_t head)
 {
     for (size_t i = 0; i < copy->count; i++)
         if (strcmp(copy->at[i].hash, "-") != 0 && value_is(file, &copy->at[i]))
             return true;
     for (const struct value *longer = file->derived; longer; longer = longer->next) {
-        const bool writes_behind =
-            longer->by->kind == OP_WRITE_AT && longer->by->offset >= file->size;
-        const bool extends = longer->by->kind == OP_TRUNCATE && longer->size >= file->size;
+        const bool writes_behind = longer->by->kind == OP_WRITE_AT && longer->by->offset >= head;
+        const bool extends = longer->by->kind == OP_TRUNCATE && longer->size >= head;
 
         if (longer->by->kind != OP_APPEND && !writes_behind && !extends)
             continue;
         for (size_t i = 0; i < copy->count; i++)
             if (strcmp(copy->at[i].hash, "-") != 0 && is_growing(&copy->at[i], longer))
                 return true;
-        if (has_content(copy, longer))
+        if (has_content(copy, longer, head))
             return true;
     }
-    return file->size == 0;
+    return head == 0;
 }
 
 /*
@@ -67,7 +66,7 @@ flaw_of(const struct node *node, uint64_t seq, const struct snapshot_entry *row,
             return NULL;
         if (!row || value->kind != VALUE_FILE || value->size != row->size)
             continue;
-        if (row->mode == 0 || has_content(copy, value))
+        if (row->mode == 0 || has_content(copy, value, value->size))
             return NULL;
         flaw = "the content is gone";
     }

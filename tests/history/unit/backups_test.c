@@ -483,7 +483,7 @@ an_older_answered_version_must_not_return(void)
 static void
 after_many_unanswered_writes_a_backup_may_show_any_outcome(void)
 {
-    char line[64], bytes[32];
+    char line[64], bytes[40];
 
     fixture_begin();
     for (unsigned id = 10; id < 20; id++) {
@@ -590,7 +590,46 @@ a_recovery_point_may_show_an_unanswered_rename(void)
     check(violations_by_empty_point(false) == 1);
 }
 
+/* Count the violations of a recovery point at seq 1, if the backup has only the third version. */
+static size_t
+violations_by_write_at(unsigned offset)
+{
+    char line[64], bytes[40];
+
+    fixture_begin();
+    add_line("b 10 1 0 put 20 /a -");
+    add_line("e 11 1 done 1 0 0 none");
+    add_line("b 20 2 0 append 12 /a -");
+    add_line("e 21 2 done 2 0 0 none");
+    snprintf(line, sizeof line, "b 30 3 0 write_at 16 /a %u", offset);
+    add_line(line);
+    add_line("e 31 3 done 3 0 0 none");
+    fixture_replay();
+    payload_fill(1, 0, bytes, 20);
+    payload_fill(2, 0, bytes + 20, 12);
+    payload_fill(3, 0, bytes + offset, 16);
+    add_file(&fixture.primary, "/a", bytes, offset + 16);
+    fixture_check_primary(UINT64_MAX);
+    snapshot_add(COPY(0), &(struct snapshot_entry){ strdup(POINT_ROOT), .size = 1, .hash = "-" });
+    snapshot_add(COPY(0),
+        &(struct snapshot_entry){ strdup(POINT_ROOT "/a"), .size = 20, .mode = 0644, .hash = "-" });
+    add_file(COPY(0), "/b", bytes, offset + 16);
+    replay_check_point(&fixture.replay, "one", COPY(0));
+    snapshot_free(COPY(0));
+    fixture_end();
+    return fixture.violations.total;
+}
+
+static void
+a_later_version_has_the_content_if_its_head_is_unchanged(void)
+{
+    check(violations_by_write_at(20) == 0);
+    check(violations_by_write_at(19) == 1);
+}
+
 static const struct test tests[] = {
+    { "a later version has the content if its head is unchanged",
+        a_later_version_has_the_content_if_its_head_is_unchanged },
     { "a recovery point may show an unanswered rename",
         a_recovery_point_may_show_an_unanswered_rename },
     { "a backup may hold only what was removed before its return",
