@@ -20,6 +20,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <utlist.h>
 
 bool
 parent_is_current(const struct backend *self, const struct parent *parent)
@@ -36,22 +37,18 @@ parent_lend(struct parent *self)
     if (self->is_lent)
         return;
     self->is_lent = true;
-    self->next_lent = self->backend->lent;
-    self->backend->lent = self;
+    LL_PREPEND2(self->backend->lent, self, next_lent);
 }
 
 static void
 end_loan(struct parent *self)
 {
-    struct parent **link = &self->backend->lent;
+    struct parent *other;
 
-    while (*link != self)
-        link = &(*link)->next_lent;
-    *link = self->next_lent;
-    for (const struct parent *other = self->backend->lent; other; other = other->next_lent)
-        if (other->inode == self->inode)
-            return;
-    directory_restore(self->fd);
+    LL_DELETE2(self->backend->lent, self, next_lent);
+    LL_SEARCH_SCALAR2(self->backend->lent, other, inode, self->inode, next_lent);
+    if (!other)
+        directory_restore(self->fd);
 }
 
 void
