@@ -173,7 +173,10 @@ finding_clear(struct journal *self, unsigned place, const char *path)
     if (kind == FINDING_KINDS)
         return;
     catalog_finding_delete(self->catalog, place_id(self, place), path);
-    /* A crash should neither undo a rescue, nor bring back a problem that the status has dropped. */
+    /*
+     * A crash should neither undo a rescue, nor bring back a problem that the status has dropped.
+     * Tests: those that begin with a_crash_does_not, in unreplicated_story.py and findings_story.py.
+     */
     if (kind == FINDING_UNREPLICATED ||
         (is_fault(kind) && catalog_finding_count(self->catalog, place_id(self, place), kind) == 0))
         journal_commit_soon(self);
