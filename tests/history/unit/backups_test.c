@@ -483,7 +483,7 @@ an_older_answered_version_must_not_return(void)
 static void
 after_many_unanswered_writes_a_backup_may_show_any_outcome(void)
 {
-    char line[64], bytes[40];
+    char line[64], bytes[32];
 
     fixture_begin();
     for (unsigned id = 10; id < 20; id++) {

@@ -709,7 +709,6 @@ def test_accept_fails_if_its_list_is_out_of_date(site):
 
 
 @pytest.mark.slow
-@pytest.mark.slow
 def test_accept_fails_if_the_watcher_dies_before_it_gets_the_order(site):
     """Its successor holds no path until it has compared the folder, which must not pass for consent."""
     guarded(site, {"gone": b"g"}, {"new": b"n"})
@@ -726,6 +725,7 @@ def test_accept_fails_if_the_watcher_dies_before_it_gets_the_order(site):
     is_exact(site)
 
 
+@pytest.mark.slow
 def test_accept_also_names_an_unreadable_directory(site):
     needs_root()
     make(site, {"d/only": b"the only copy", "junk": b"j"}, "old")
