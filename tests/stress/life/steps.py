@@ -849,6 +849,8 @@ def lose_in_outage(life, name, part):
     require(life.model.backups > {name} and not life.model.excluded_everywhere())
     heal(life)
     real.stop()
+    left_out = {path for path, _ in life.lost} - life.model.files.keys()  # by an earlier recovery, as only the catalog knows
+    life.expect(LOST_FILES, [backup for backup in life.model.backups if left_out and left_out & real.copies(backup).keys()])
     real.detach(name)
     erase(life, part)
     life.uploads.clear()
