@@ -104,8 +104,10 @@ def test_a_failover_waits_for_no_encrypted_upload(rig):
     failover(rig, with_encryption)
 
 
-@in_cluster(with_encryption)
+@in_cluster(with_encryption, starts=False)
 def test_standbys_that_reconnect_during_an_upload_are_complete_at_once_and_resume(rig):
+    rig.etcd_region = "out"  # the upload fills both links of the leader, where it could starve the lease
+    rig.start()
     leader = rig.await_complete()
     for name in rig.others(leader):
         rig.net.link(leader, name, rate_mbit=SLOW_MBIT)

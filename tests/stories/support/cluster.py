@@ -36,9 +36,14 @@ class Rig(Cluster):
         self.site, self.net, self.amendments = site, net, amendments
         self.mounted = set()
         self.as_user = {}  # of the nodes
+        self.etcd_region = None  # of all members; None: each runs beside its node
 
     def host(self, name):
         return self.net.address(name)
+
+    def address(self, name, purpose):
+        region = self.etcd_region if purpose in ("etcd", "peer") else None
+        return "%s:%d" % (self.host(region or name), self.port(name, purpose))
 
     def conf_of(self, name):
         conf = super().conf_of(name)
@@ -49,7 +54,8 @@ class Rig(Cluster):
 
     def spawn(self, name, words, **more):
         more.setdefault("env", dict(os.environ, HOME=self.directory))
-        with self.net.inside(name):
+        region = self.etcd_region if words[0] == "etcd" else None
+        with self.net.inside(region or name):
             super().spawn(name, words, **more, **(self.as_user if "--node" in words else {}))
 
     def signal(self, name, number, program="knarrd"):
