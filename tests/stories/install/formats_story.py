@@ -78,11 +78,11 @@ OFFLINE = ("doctor", "recover", "recover --from b1", "backup accept primary", "o
 def test_a_catalog_in_an_unknown_format_stays_untouched(site):
     crashed(site)
     with contextlib.closing(sqlite3.connect(site.path("data/.knarr/catalog.db"))) as database:
-        assert list(database.execute("PRAGMA user_version")) == [(1,)]
-        database.execute("PRAGMA user_version = 2")
+        newer = database.execute("PRAGMA user_version").fetchone()[0] + 1
+        database.execute(f"PRAGMA user_version = {newer}")
     with untouched(site.path("data"), site.path("b1")):
-        start_is_refused(site, "catalog.db has format 2", ADVICE)
-        commands_refuse(site, OFFLINE, "has format 2", ADVICE)
+        start_is_refused(site, f"catalog.db has format {newer}", ADVICE)
+        commands_refuse(site, OFFLINE, f"has format {newer}", ADVICE)
 
 
 def test_a_journal_in_an_unknown_format_stays_untouched(site):
