@@ -1,7 +1,12 @@
-# We work with CMake 4.4 and GCC 16.  The minimum is Debian 12's, because the package is built with Debian's own tools.
-cmake_minimum_required(VERSION 3.25...4.4)
+cmake_minimum_required(VERSION 4.4)
 project(knarr VERSION 1.2.0 LANGUAGES C
         DESCRIPTION "Multi-write storage: one primary, any number of named backups")
+
+if(NOT (CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 16) AND
+   NOT (CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 22))
+  message(FATAL_ERROR "knarr needs at least GCC 16 or Clang 22, but ${CMAKE_C_COMPILER} is version ${CMAKE_C_COMPILER_VERSION}: "
+                      "remove ${CMAKE_BINARY_DIR}, and choose another compiler, for example with CC=clang-22.")
+endif()
 
 # Sizes of files, offsets and times must have 64 bits, also in size_t and long.
 if(NOT CMAKE_SIZEOF_VOID_P EQUAL 8)

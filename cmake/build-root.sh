@@ -5,8 +5,8 @@
 #     cmake/build-root.sh arm64 cmake --build --preset release     the programs are in build/arm64/build/release/bin
 #
 # A build root is a separate system of this machine's Debian release, so its libraries can be newer than the machine's, or
-# for another processor.  The command runs there as an ordinary user, and its build/ is build/ARCH/build/.  For arm64 on
-# x86-64, the compiler is a cross compiler, and qemu runs each arm64 program.
+# for another processor.  The command runs there as an ordinary user, and its build/ is build/ARCH/build/.  The compiler is
+# clang-22, and CMake comes from pip.  For arm64 on x86-64, clang cross-compiles, and qemu runs each arm64 program.
 #
 # The first call makes the root, with the security updates of that day, and needs root or sudo.
 #
@@ -42,8 +42,9 @@ make_system()
     ask_for_password
     as_root rm -rf "$new"
     as_root debootstrap --variant=minbase "$release" "$new" "$mirror" >/dev/null
-    { packages_sources deb && if $is_cross; then echo "deb $mirror trixie main"; fi; } | sort -u |
+    { echo "deb $mirror $release main" && if $is_cross; then echo "deb $mirror trixie main"; fi; } | sort -u |
         as_root tee "$new/etc/apt/sources.list" >/dev/null
+    packages_prepare_root "$new"
     { apt-config dump Acquire && echo "APT::Default-Release \"/^$release/\";"; } | as_root tee "$new/etc/apt/apt.conf" >/dev/null
     as_root cp /etc/hosts "$new/etc/"
     as_root chroot "$new" sh -euc "mkdir /knarr; useradd --uid 1000 builder; dpkg --add-architecture $architecture"
@@ -62,6 +63,7 @@ install_packages()
         $apt install "$@"
         $apt clean
         if $is_cross; then
+            for name in clang clang++; do ln -sf clang-22 /usr/bin/aarch64-linux-gnu-$name; done # the name sets the target
             rm -rf /guest && mkdir /guest && cd /guest
             $apt -o APT::Sandbox::User=root download busybox-static:arm64 \
                 $(apt-cache depends linux-image-arm64-16k:arm64 | sed -n "s/.*Depends: //p")
@@ -88,18 +90,18 @@ enter='
 
 has_program apt-get || leave_out "Debian"
 unshare --map-root-user --pid --fork --mount-proc true 2>/dev/null || leave_out "user namespaces"
-packages="cmake ninja-build $packages_static_tools $packages_deb $packages_stories
+packages="clang-22 python3-venv ninja-build $packages_static_tools $packages_deb $packages_stories
     $(printf "%s:$architecture " pkgconf $packages_libraries $packages_static_libraries)"
 case $(dpkg --print-architecture):$architecture in
     "$architecture:$architecture")
         is_cross=false toolchain=
-        packages="g++ $packages"
         ;;
     amd64:arm64)
         unshare --map-root-user --pid --fork --mount-proc mount -t binfmt_misc none /mnt 2>/dev/null ||
             leave_out "Linux 6.7 or later, with binfmt_misc"
         is_cross=true
-        toolchain="DEB_HOST_ARCH=arm64 CC=aarch64-linux-gnu-gcc CXX=aarch64-linux-gnu-g++ PKG_CONFIG=aarch64-linux-gnu-pkg-config"
+        toolchain="DEB_HOST_ARCH=arm64 CC=aarch64-linux-gnu-clang CXX=aarch64-linux-gnu-clang++ PKG_CONFIG=aarch64-linux-gnu-pkg-config"
+        # Clang takes the linker, libgcc and libstdc++ from crossbuild-essential.
         # The qemu-user of Debian 12 lacks openat2.  The qemu-user of Debian 13 needs no library.
         packages="crossbuild-essential-arm64 qemu-user/trixie qemu-system-arm cpio $packages"
         ;;
@@ -110,4 +112,5 @@ mkdir -p "$root/build/$architecture/build"
 [ -d "$system" ] || make_system
 [ "$(cat "$system/packages" 2>/dev/null)" = "$(echo $packages)" ] || install_packages
 exec unshare --map-root-user --mount --pid --fork --kill-child sh -euc "$enter" sh "$root" "$system" $is_cross \
-    env -u TMPDIR -u CMAKE_C_COMPILER_LAUNCHER PATH=/usr/sbin:/usr/bin HOME=/tmp LC_ALL=C.UTF-8 $toolchain "$@"
+    env -u TMPDIR -u CC -u CXX -u CMAKE_C_COMPILER_LAUNCHER PATH=/usr/sbin:/usr/bin HOME=/tmp LC_ALL=C.UTF-8 $toolchain \
+    sh -euc 'root=/knarr; . cmake/tools.sh; toolchain_prepare; exec "$@"' sh "$@"

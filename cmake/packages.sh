@@ -12,7 +12,8 @@ packages_libraries="
     libxxhash-dev libpcre2-dev libsqlite3-dev libpopt-dev libssl-dev libcurl4-openssl-dev
     libexpat1-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev libseccomp-dev
 "
-packages_build="gcc cmake ninja-build pkg-config $packages_libraries"
+# cmake/tools.sh adds the compiler and CMake.
+packages_build="ninja-build pkg-config $packages_libraries"
 
 # Groups for the tests.  tests/parts.txt names the groups and the other packages of each part.
 packages_stories="
@@ -136,6 +137,15 @@ packages_sources()
 {
     apt-get indextargets --no-release-info --format "$1"' $(REPO_URI) $(RELEASE) main' |
         grep "/debian[^/ ]*/ $(. /etc/os-release && echo "$VERSION_CODENAME")\(-security\)\? " | sort -u
+}
+
+# packages_prepare_root DIRECTORY: complete a root that debootstrap has made.  It gets Debian's security updates, which
+# have Debian 12's clang-22, and this machine's own certificate authorities, which pip needs behind some proxies.
+packages_prepare_root()
+{
+    packages_sources deb | sed -n "s/ [a-z]*-security / $(. "$1/etc/os-release" && echo "$VERSION_CODENAME")-security /p" |
+        as_root tee -a "$1/etc/apt/sources.list" >/dev/null
+    [ ! -d /usr/local/share/ca-certificates ] || as_root cp -RL /usr/local/share/ca-certificates "$1/usr/local/share"
 }
 
 # Unpacks Debian's sources, with the security updates, into the working directory.

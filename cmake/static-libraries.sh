@@ -4,16 +4,17 @@
 # Debian's own builds need Kerberos, NSS or p11-kit, which have no static form.  knarr uses none of these.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
-. "$root/cmake/packages.sh"
+. "$root/cmake/tools.sh"
 mkdir -p "$1/sources"
 prefix=$(cd "$1" && pwd)
 [ ! -f "$prefix/complete" ] || exit 0
+toolchain_prepare
 cd "$prefix/sources"
 packages_unpack zeromq3 czmq curl libzip gnutls28
 export PKG_CONFIG_PATH="$prefix/lib/pkgconfig" CXXFLAGS="-O2 -fPIC -fstack-protector-strong -D_FORTIFY_SOURCE=2"
 export CFLAGS="$CXXFLAGS -std=gnu17" # Debian 12's GnuTLS does not compile as C23, which is GCC 16's default
 export CMAKE_POLICY_VERSION_MINIMUM=3.5 # without this, CMake 4 refuses libzmq and czmq
-cc=${CC:-cc}
+cc=$CC
 
 build()
 {

@@ -40,17 +40,18 @@ cmake_is_recent()
     esac
 }
 
-# Export CC: your own choice, which CMake checks, or the first compiler that is recent enough, or Debian's clang-22.
+# Keep your own CC, which CMake checks.  Otherwise export the first compiler that is recent enough, or Debian's clang-22.
+# CXX is for libzmq, whose sanitizer must be that of CC.
 compiler_prepare()
 {
     [ -z "${CC-}" ] || return 0
-    for compiler in cc gcc gcc-16 clang clang-22; do
-        if compiler_is_recent "$compiler"; then
-            export CC="$compiler"
+    for compilers in cc:c++ gcc:g++ gcc-16:g++-16 clang:clang++ clang-22:clang++-22; do
+        if compiler_is_recent "${compilers%:*}"; then
+            export CC="${compilers%:*}" CXX="${compilers#*:}"
             return
         fi
     done
-    has_program apt-get && packages_install clang-22 && export CC=clang-22
+    has_program apt-get && packages_install clang-22 && export CC=clang-22 CXX=clang++-22
 }
 
 # Export a PATH that begins with build/venv/bin and has a CMake that is recent enough.
@@ -68,7 +69,13 @@ cmake_prepare()
 toolchain_prepare()
 {
     toolchain_status=0
-    compiler_prepare || { echo "knarr needs GCC 16 or Clang 22, or a later version." >&2 && toolchain_status=1; }
-    cmake_prepare || { echo "knarr needs CMake 4.4 or later, or Python with venv to install it." >&2 && toolchain_status=1; }
+    if ! compiler_prepare; then
+        echo "knarr needs at least GCC 16 or Clang 22. Debian 12 has clang-22 among its security updates." >&2
+        toolchain_status=1
+    fi
+    if ! cmake_prepare; then
+        echo "knarr needs at least CMake 4.4, or Python's venv and pip to install it." >&2
+        toolchain_status=1
+    fi
     return $toolchain_status
 }

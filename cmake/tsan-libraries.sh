@@ -7,11 +7,12 @@
 #     cmake --preset tsan && cmake --build --preset tsan && ctest --preset tsan
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
-. "$root/cmake/packages.sh"
+. "$root/cmake/tools.sh"
 mkdir -p "$1"
 prefix=$(cd "$1" && pwd)
 [ ! -f "$prefix/complete" ] || exit 0
 packages_install $packages_build $packages_tsan
+toolchain_prepare
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

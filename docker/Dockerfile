@@ -9,8 +9,9 @@ ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS packages
 WORKDIR /src
-COPY cmake/packages.sh cmake/
-RUN . cmake/packages.sh && packages_install $packages_build ca-certificates tzdata
+COPY cmake/packages.sh cmake/tools.sh cmake/
+RUN root=/src && . cmake/tools.sh && packages_install $packages_build ca-certificates tzdata && toolchain_prepare
+ENV CC=clang-22 PATH=/src/build/venv/bin:$PATH
 
 FROM packages AS build
 COPY . .

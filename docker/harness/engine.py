@@ -115,10 +115,12 @@ def bootstrap():
         must("unshare", "--mount", "sh", "-euc", """
 mount -t tmpfs none "$1"
 debootstrap --variant=minbase bookworm "$1/root" $2
+. "$4/cmake/packages.sh"
+packages_prepare_root "$1/root"
 rm -rf "$1"/root/var/cache/apt/archives/*.deb
 echo force-unsafe-io >"$1/root/etc/dpkg/dpkg.cfg.d/unsafe-io"
 tar -C "$1/root" -c . | docker import - "$3"
-""", "sh", directory, mirror, OWN_BASE)
+""", "sh", directory, mirror, OWN_BASE, ROOT)
 
 
 def build_stage(stage, image):

@@ -1,7 +1,8 @@
 #!/bin/sh
-# Without apt, ./quickstart names all missing tools, and then all missing libraries.  A 32-bit compiler is refused.
-# Nothing is built here: quickstart_story.py builds without apt.
+# Without apt, ./quickstart names all missing tools, and then all missing libraries.  An old compiler and a
+# 32-bit compiler are refused.  Nothing is built here: quickstart_story.py builds without apt.
 set -eu
+compiler=$1
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/bin" "$work/modules"
@@ -26,12 +27,28 @@ fails_with()
 }
 
 offer dirname grep sed rm uname sh
-fails_with "no apt" "gcc or clang" "CMake 3.25" "ninja or make" pkg-config "CZMQ 4.2" msgpack-c uthash
+fails_with "no apt" "GCC 16 or Clang 22" "CMake 4.4" "ninja or make" pkg-config "CZMQ 4.2" msgpack-c uthash
 
-offer cc as ld ar cmake ninja pkg-config
+# cc is the compiler of this build, but claims to be one version too old.
+offer as ld ar cmake ninja pkg-config
+printf '#!/bin/sh\nexec "%s" -w -include "%s/old.h" "$@"\n' "$compiler" "$work" >bin/cc
+chmod +x bin/cc
+cat >old.h <<'OLD'
+#ifdef __clang__
+#define __clang_major__ 21
+#else
+#define __GNUC__ 15
+#endif
+OLD
+fails_with "GCC 16 or Clang 22" '!CMake 4.4' '!pkg-config'
+if env -i CC=cc PATH="$work/bin" cmake --preset release >log 2>&1; then exit 1; fi
+tr -s ' \n' ' ' <log | grep -qE "needs at least GCC 16 or Clang 22, but .*/cc is version (15|21)" || { cat log && exit 1; }
+
+# ./quickstart passes over that compiler, and over the cache that names it.
+ln -s "$compiler" bin/clang-22
 printf 'Name: x\nDescription: x\nVersion: 1.1.1\n' | tee modules/libcrypto.pc >modules/popt.pc
 fails_with "ZeroMQ 4.3" "OpenSSL 3.0 or later (Debian: libssl-dev)" libseccomp '!popt' '!uthash' '!glibc' '!Building'
 
 [ "$(uname -m)" = x86_64 ] || exit 0
-if cmake -G Ninja -B narrow -DCMAKE_C_FLAGS=-m32 -DCMAKE_TRY_COMPILE_TARGET_TYPE=STATIC_LIBRARY >log 2>&1; then exit 1; fi
+if CC=$compiler cmake -G Ninja -B narrow -DCMAKE_C_FLAGS=-m32 -DCMAKE_TRY_COMPILE_TARGET_TYPE=STATIC_LIBRARY >log 2>&1; then exit 1; fi
 grep -q "needs a 64-bit system" log || { cat log && exit 1; }

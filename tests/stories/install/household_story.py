@@ -16,7 +16,7 @@ from support.documents import services_for
 from support.machine import Machine, bare_root, check_host, package_of, with_sources
 from support.transcript import Shell, steps_of
 
-BUILD_LINES = "./quickstart", "(cd build/release && cpack)"
+BUILD_LINES = "./quickstart", "ninja -C build/release package"
 TOOLS = "sudo ca-certificates python3-zmq python3-msgpack"  # a machine has no network for what the package recommends
 DOCUMENTED = {*(step.command for step in steps_of(document("docs/users/recipes.md")) if step.kind == "shown"),
               *re.findall(r"^    (\S.*?)(?:   .*)?$", document("README.md"), re.M)}

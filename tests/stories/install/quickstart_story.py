@@ -14,6 +14,12 @@ from support.machine import bare_root, check_host, with_sources
 INSIDE = """
 runuser -u ann -- /knarr/quickstart
 
+# The README's next command works without CMake on the PATH, even after ./check has remade the environment.
+cd /knarr
+rm build/venv/bin/*
+runuser -u ann -- ninja -C build/release package
+echo "The package needs $(dpkg-deb --field build/release/knarr_*.deb Depends)"
+
 # ./check installs packages with services in the same way.
 . /knarr/cmake/packages.sh
 packages_install memcached
@@ -22,7 +28,7 @@ echo "memcached is $(systemctl is-enabled memcached 2>/dev/null)"
 
 WITHOUT_APT = """
 . /knarr/cmake/packages.sh
-packages_install $packages_build make
+packages_install $packages_build clang-22 cmake make python3-venv
 cmake --version
 cd /usr/bin
 rm apt* dpkg* sudo ninja
@@ -40,11 +46,12 @@ def run_quickstart(root, script):
 def test_quickstart_installs_what_debian_lacks(build, release):
     check_host()
     has(run_quickstart(bare_root(os.path.join(build, "bare-" + release), release), INSIDE),
-        "will be installed", "is ready", "$ curl", "sudo knarr folder add", "memcached is disabled")
+        "will be installed", "clang-22", "pip installs CMake", "is ready", "$ curl", "sudo knarr folder add",
+        "The package needs libargon2", "memcached is disabled")
 
 
 def test_quickstart_works_without_apt(build):
-    """Debian 12 has the oldest tools that we support. Its root has no curl here, and loses apt, dpkg, sudo and ninja."""
+    """Debian 12's own CMake is too old. Its root has no curl here, and loses apt, dpkg, sudo and ninja."""
     check_host()
     has(run_quickstart(bare_root(os.path.join(build, "bare-bookworm")), WITHOUT_APT),
-        "cmake version 3.25", "no apt", "is ready", "The page of this server", "What next")
+        "cmake version 3.25", "no apt", "pip installs CMake", "is ready", "The page of this server", "What next")

@@ -73,9 +73,12 @@ mount -t overlay -o "lowerdir=$1,upperdir=/mnt/upper,workdir=/mnt/work" none /mn
 mkdir /mnt/root/knarr
 tar -C "$2" --exclude=./build --exclude=./.git -c . | tar -C /mnt/root/knarr -x
 cp /etc/resolv.conf /etc/hosts /mnt/root/etc/
+. "$2/cmake/packages.sh"
+packages_prepare_root /mnt/root
 mount -t proc none /mnt/root/proc
 mount --rbind /dev /mnt/root/dev
-exec chroot /mnt/root env -i PATH=/usr/sbin:/usr/bin ${http_proxy:+"http_proxy=$http_proxy"} sh -euc "$3"
+exec chroot /mnt/root env -i PATH=/usr/sbin:/usr/bin ${http_proxy:+"http_proxy=$http_proxy"} \\
+    ${https_proxy:+"https_proxy=$https_proxy"} sh -euc "$3"
 """
 
 ORDINARY_USER = """
