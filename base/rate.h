@@ -11,7 +11,7 @@
 
 #include <stdint.h>
 
-enum { RATE_BURST_MS = 100 };
+constexpr double RATE_BURST_MS = 100;
 
 struct rate {
     uint64_t bytes_per_s; /* 0: no limit */

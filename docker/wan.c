@@ -68,7 +68,8 @@ deliver_due_packets(int device)
 {
     uint64_t next_ns = UINT64_MAX;
 
-    for (struct link *link = links[0]; link < links[REGIONS]; link++) {
+    for (unsigned i = 0; i < REGIONS * REGIONS; i++) {
+        struct link *link = &links[i / REGIONS][i % REGIONS];
         struct packet *packet;
 
         while ((packet = link_leave(link, clock_ns()))) {

@@ -64,15 +64,15 @@ enum query {
 };
 
 static const char *const queries[QUERIES] = {
-    [NEXT + PATHS_ALL] = "SELECT path FROM version WHERE path > ?1 ORDER BY path",
-    [NEXT + PATHS_SUSPECT] = "SELECT path FROM suspect WHERE path > ?1 ORDER BY path",
-    [NEXT + PATHS_LATER] = "SELECT path FROM later WHERE path < ?1 ORDER BY path DESC",
-    [LOCATE_COPY + AT_PATH] =
+    [NEXT + (int) PATHS_ALL] = "SELECT path FROM version WHERE path > ?1 ORDER BY path",
+    [NEXT + (int) PATHS_SUSPECT] = "SELECT path FROM suspect WHERE path > ?1 ORDER BY path",
+    [NEXT + (int) PATHS_LATER] = "SELECT path FROM later WHERE path < ?1 ORDER BY path DESC",
+    [LOCATE_COPY + (int) AT_PATH] =
         "SELECT source, ifnull(at, path), max(presence * (hash = ?2)) FROM version v"
         " WHERE path = ?1 AND presence > 0"
         " GROUP BY 1, 2 ORDER BY 3 DESC, max(hash = ?2 OR " HAS_FILE ") DESC, 1, min(seq)",
-    [LOCATE_COPY + BY_HASH] = ELSEWHERE("hash = ?2"),
-    [LOCATE_COPY + BY_TIME] = ELSEWHERE("time = ?2"),
+    [LOCATE_COPY + (int) BY_HASH] = ELSEWHERE("hash = ?2"),
+    [LOCATE_COPY + (int) BY_TIME] = ELSEWHERE("time = ?2"),
     [ADD] = "INSERT INTO version VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
     [LISTS] = "SELECT 1 FROM version WHERE path = ?1 AND role >= 2",
     /* Among rows of one change, prefer the catalog, then a non-tombstone, then a recorded copy. */
@@ -238,7 +238,7 @@ bool
 inventory_next_path(struct inventory *self, enum path_list list, char path[PATH_BYTES_MAX + 1])
 {
     sqlite3_stmt *statement =
-        begin(self, NEXT + list, view_of(list == PATHS_LATER && !*path ? "0" : path), 0);
+        begin(self, NEXT + (unsigned) list, view_of(list == PATHS_LATER && !*path ? "0" : path), 0);
     const bool is_found = step(statement);
 
     if (is_found)
@@ -281,7 +281,7 @@ inventory_copies(struct inventory *self, enum search_scope scope, const struct a
                 "CREATE INDEX times ON version (time, presence) WHERE presence > 0",
                 NULL, NULL, NULL));
     self->is_indexed |= scope != AT_PATH;
-    statement = begin(self, LOCATE_COPY + scope, view_of(attempt->path),
+    statement = begin(self, LOCATE_COPY + (unsigned) scope, view_of(attempt->path),
         scope == BY_TIME ? attempt->version->mtime_ns : hash_key(attempt->version->hash));
     while (count < COPIES_MAX && step(statement))
         found[count++] = (struct copy_address){ (unsigned) sqlite3_column_int(statement, 0),

@@ -273,7 +273,9 @@ on_folders(void *arg, struct envelope *envelope)
     else
         send_journal(r->router,
             &(struct message){ .tag = FOLDERS,
-                .folders = { r->number, view_of(r->path ? r->path : ""), m->order } },
+                .folders = { .id = r->number,
+                    .uri = view_of(r->path ? r->path : ""),
+                    .order = m->order } },
             NULL);
     if (m->order != FOLDER_LIST)
         sessions_send_news(arg, NEWS_OF_FOLDERS);

@@ -97,10 +97,15 @@ send_report(struct scanner *self, struct fiber *fiber, bool is_over)
     self->seen.length = 0;
     self->source.post(self->source.owner,
         &(struct message){ .tag = SCANNED,
-            .scanned = { self->order.backup, self->order.session, self->order.ticket,
-                view_of(self->after), self->files, self->bytes, is_over,
-                view_of(self->failure.text),
-                !(self->source.place.kind->traits & HAS_NO_NETWORK) } },
+            .scanned = { .backup = self->order.backup,
+                .session = self->order.session,
+                .ticket = self->order.ticket,
+                .after = view_of(self->after),
+                .files = self->files,
+                .bytes = self->bytes,
+                .is_over = is_over,
+                .reason = view_of(self->failure.text),
+                .is_bucket = !(self->source.place.kind->traits & HAS_NO_NETWORK) } },
         &body);
 }
 

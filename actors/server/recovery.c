@@ -265,7 +265,7 @@ mark_promoted(struct offline_recovery *self, const struct conf *conf,
         return REFUSED;
     if (!place.marker.name[0])
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%.200s has no file %s of a backup",
-            backup->place, PLACE_MARKER + 1);
+            backup->place, PLACE_MARKER_NAME);
     marker = place.marker;
     self->promoted_s = MAX(marker.promoted_s + 1, clock_wall_ns() / 1000000000);
     if (self->options->fences)

@@ -52,7 +52,8 @@
 
 #include "backends/backend.h"
 
-#define PLACE_MARKER "/" INTERNAL_PREFIX "-place"
+#define PLACE_MARKER_NAME INTERNAL_PREFIX "-place"
+#define PLACE_MARKER "/" PLACE_MARKER_NAME
 
 enum {
     MARKER_FORMAT = 1,

@@ -29,8 +29,8 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->background = (struct fibers){ .owner = self, .limit = BACKGROUND_MAX };
     self->bucket = bucket_hold(args->bucket);
     self->idle = memory_new((size_t) self->bucket->connections * sizeof *self->idle);
-    self->window = self->bucket->connections < FIRST_WINDOW ? (double) self->bucket->connections
-                                                            : FIRST_WINDOW;
+    self->window = (double) (self->bucket->connections < FIRST_WINDOW ? self->bucket->connections
+                                                                      : FIRST_WINDOW);
     self->ahead = (struct read_ahead){ .fetch = object_read,
         .backend = self,
         .pool = self->pool,

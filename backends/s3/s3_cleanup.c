@@ -142,7 +142,7 @@ upload_is_abandoned(const struct parts *parts, bool is_given_up, int64_t now_s)
 static bool
 end_upload(struct job *job, const char *key, const char *id, bool is_given_up)
 {
-    struct parts parts = { NULL };
+    struct parts parts = {};
     const bool is_listed = parts_list(job, key, id, &parts) == DONE;
     const bool is_unused =
         is_listed && upload_is_abandoned(&parts, is_given_up, service_time_s(job->place));

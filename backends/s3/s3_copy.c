@@ -248,7 +248,7 @@ fill_upload(struct copying *self, const char *id)
     struct job *job = self->job;
     const struct copy *copy = self->copy;
     char *record = record_key(job->place, copy->to, "-copy"), tag[S3_TAG_BYTES];
-    struct parts parts = { NULL };
+    struct parts parts = {};
     enum outcome outcome = upload_record_write(job, record, "copy", id, copy->to);
 
     while (outcome == DONE && parts.count * job->place->bucket->copy_bytes < copy->size) {

@@ -113,7 +113,7 @@ try_upload(struct job *job, const char *probe)
 {
     const size_t size = (size_t) MIN(job->place->bucket->part_bytes, PART_BYTES_MAX);
     char id[UPLOAD_ID_BYTES] = "";
-    struct parts parts = { NULL };
+    struct parts parts = {};
     enum outcome outcome = send_part(job, probe, size, id);
 
     if (outcome == DONE) {

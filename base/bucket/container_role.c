@@ -135,5 +135,5 @@ container_role_fini(struct container_role *self)
 {
     free(self->url);
     secret_free(self->header);
-    *self = (struct container_role){ NULL };
+    *self = (struct container_role){};
 }

@@ -86,7 +86,7 @@ credentials_forget(struct credentials *self)
     free(self->access_key);
     secret_free(self->secret_key);
     secret_free(self->session_token);
-    *self = (struct credentials){ NULL };
+    *self = (struct credentials){};
 }
 
 bool
@@ -94,7 +94,7 @@ credentials_read(const char *path, const char *profile, struct credentials *into
 {
     FILE *file = fopen(path, "re");
 
-    *into = (struct credentials){ NULL };
+    *into = (struct credentials){};
     if (file) {
         read_profile(file, profile, into);
         fclose(file);

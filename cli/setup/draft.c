@@ -172,7 +172,7 @@ static enum outcome
 refuse_unmarked(const struct conf_backend *backup, struct report *report)
 {
     char *primary = places_default_primary(backup->place);
-    char *marker = places_below(primary, PLACE_MARKER + 1);
+    char *marker = places_below(primary, PLACE_MARKER_NAME);
 
     if (!backup->bucket && places_exists(marker))
         report_set(report, REFUSED, CAUSE_CONFIG,

@@ -58,7 +58,7 @@ may_give(const struct conf *conf, const struct pinned *directory)
             path_is_under(view_of(conf->backups[b].place), view_of(conf->workspace)))
             return true;
     return owner_may_take_workspace(directory->path) ||
-        disk->statat(directory->fd, PLACE_MARKER + 1, &marker) == 0;
+        disk->statat(directory->fd, PLACE_MARKER_NAME, &marker) == 0;
 }
 
 /*

@@ -115,7 +115,7 @@ read_s3_key(struct conf_reader *self, json_t *value, const struct json_path *whe
 
     s3->keys = memory_resize(s3->keys, (s3->key_count + 1) * sizeof *s3->keys);
     key = &s3->keys[s3->key_count++];
-    *key = (struct conf_s3_key){ NULL };
+    *key = (struct conf_s3_key){};
     set_defaults(&key_object, key);
     read_object(self, value, where, &key_object, key);
     if (!json_is_object(value))

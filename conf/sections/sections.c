@@ -62,7 +62,7 @@ resolve_primary_store(struct conf_reader *self, json_t *json, const struct json_
     const struct object *const around[] = { &top_object, &storage, &agfs, NULL };
     const struct object store = { store_object.what, store_object.keys, store_object.count,
         around };
-    struct store_parameters given = { NULL };
+    struct store_parameters given = {};
     json_t *parameters = object_in(json, "s3");
 
     set_defaults(&store_object, &given);

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-enum { TIMEOUT_SECONDS_MAX = 3600 };
+constexpr double TIMEOUT_SECONDS_MAX = 3600;
 
 struct poll {
     struct request *request;

@@ -403,8 +403,7 @@ route_call(struct call *self)
 
     self->requested = dispatch_find(self, bucket.at);
     if (*settings_get(self, "cors") && call_header(self, "origin"))
-        cors_read(settings_get(self, "cors"), &self->head, &self->cors,
-            &(struct refusal){ S3_NO_ERROR });
+        cors_read(settings_get(self, "cors"), &self->head, &self->cors, &(struct refusal){});
     if (strcmp(self->head.method, "OPTIONS") == 0)
         return answer_preflight(self);
     if (bucket.at && dispatch_is_form(self)) {

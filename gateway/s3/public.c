@@ -39,7 +39,7 @@ public_admit(struct call *call, struct view bucket)
     struct policy policy = { .bucket = bucket, .key = call->key };
 
     if (*settings_get(call, "policy"))
-        policy_read(&policy, settings_get(call, "policy"), &(struct refusal){ S3_NO_ERROR });
+        policy_read(&policy, settings_get(call, "policy"), &(struct refusal){});
     call->rights = policy.rights | (*settings_get(call, "acl") ? MAY_LIST : 0);
     call->anyone = (struct conf_s3_key){ .account = view_dup(view_of(settings_get(call, "owner"))),
         .buckets = all_buckets,

@@ -23,7 +23,7 @@ wait_options_read(struct request *request, struct wait_options *self)
     if (!request_flag(request, "wait", &self->waits) ||
         !request_seconds(request, "timeout", &seconds))
         return false;
-    if (seconds < TIMEOUT_SECONDS_MAX)
+    if (seconds < (double) TIMEOUT_SECONDS_MAX)
         self->timeout_ms = (uint64_t) (seconds * 1000);
     return true;
 }

@@ -81,9 +81,24 @@ an_invalid_welcome_is_a_protocol_error(void)
         const char *why;
         struct message message;
     } rows[] = {
-        { "another version", { .tag = WELCOME, .welcome = { 2, { "x", 1 }, 1000, 1000 } } },
-        { "chunks of nothing", { .tag = WELCOME, .welcome = { 1, { "x", 1 }, 0, 1000 } } },
-        { "no credit", { .tag = WELCOME, .welcome = { 1, { "x", 1 }, 1000, 0 } } },
+        { "another version",
+            { .tag = WELCOME,
+                .welcome = { .protocol = 2,
+                    .server = { "x", 1 },
+                    .chunk_bytes = 1000,
+                    .credit_bytes = 1000 } } },
+        { "chunks of nothing",
+            { .tag = WELCOME,
+                .welcome = { .protocol = 1,
+                    .server = { "x", 1 },
+                    .chunk_bytes = 0,
+                    .credit_bytes = 1000 } } },
+        { "no credit",
+            { .tag = WELCOME,
+                .welcome = { .protocol = 1,
+                    .server = { "x", 1 },
+                    .chunk_bytes = 1000,
+                    .credit_bytes = 0 } } },
         { "no welcome", { .tag = GO, .go = { 1, 1 } } },
     };
 

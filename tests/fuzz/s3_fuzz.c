@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void
 try_request(const struct head *head, struct view body)
 {
-    struct refusal refusal = { S3_NO_ERROR };
+    struct refusal refusal = {};
     struct payload payload = { .size = 0 };
     struct bytes buffer = { NULL, 0, 0 };
     struct signature signature;

@@ -37,7 +37,7 @@ static void
 try_form(struct view body)
 {
     struct form *form = memory_new(sizeof *form);
-    struct refusal refusal = { S3_NO_ERROR };
+    struct refusal refusal = {};
     struct bytes buffer = { NULL, 0, 0 };
     struct signature signature;
     struct head head;

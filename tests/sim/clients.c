@@ -44,7 +44,7 @@ enum {
 };
 
 struct client {
-    enum { DISCONNECTED, GREETING, IDLE, WAITING } state;
+    enum client_state { DISCONNECTED, GREETING, IDLE, WAITING } state;
     char name[8];
     uint64_t due_ns; /* the time of the next action or timeout */
     size_t action;
@@ -62,7 +62,7 @@ peer_of(const struct client *client)
 }
 
 static void
-set_state(struct client *client, int state, uint64_t in_ms)
+set_state(struct client *client, enum client_state state, uint64_t in_ms)
 {
     client->state = state;
     client->due_ns = sim_now_ns() + in_ms * MS_NS;

@@ -32,7 +32,7 @@ enum {
     SCAN_TRIES = 3, /* a request to a worker may only discover that the connection broke earlier */
 };
 
-static enum {
+static enum task {
     AWAITING,
     SCANNING,
     REPAIRING,
@@ -68,7 +68,7 @@ operator_begin(void)
 }
 
 static void
-begin_task(int next_task)
+begin_task(enum task next_task)
 {
     task = next_task;
     since_ns = sim_now_ns();
@@ -118,7 +118,8 @@ operator_poll(void)
     case CHECKING: send_verify(VERIFY_REPORT); break;
     case RESCUING:
         sim_send(view_of("op"),
-            &(struct message){ FINDINGS, .findings = { FINDINGS_ID, view_of(rescued_place) } },
+            &(struct message){ FINDINGS,
+                .findings = { .id = FINDINGS_ID, .place = view_of(rescued_place) } },
             NULL);
         break;
     case APPLYING_CONFIG: send_config_apply(false); break;

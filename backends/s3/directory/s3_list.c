@@ -48,7 +48,7 @@ add(struct listed_page *page, char *key, bool is_prefix)
     page->now.key = key;
     page->now.is_prefix = is_prefix;
     listed_add(page, page->now);
-    page->now = (struct listed){ NULL };
+    page->now = (struct listed){};
 }
 
 static void

@@ -39,7 +39,7 @@ forget(struct identity *identity)
     free(identity->access_key);
     secret_free(identity->secret_key);
     secret_free(identity->session_token);
-    *identity = (struct identity){ NULL };
+    *identity = (struct identity){};
 }
 
 void
@@ -135,7 +135,7 @@ fetch_container_keys(struct job *job)
     char *keys = container_role_init(&role, &job->report) == DONE
         ? fetch(job, http, HTTP_GET, role.url, role.header)
         : NULL;
-    const struct identity found = keys ? read_keys(keys) : (struct identity){ NULL };
+    const struct identity found = keys ? read_keys(keys) : (struct identity){};
 
     if (keys) /* in case they turn out to be of no use */
         report_set(&job->place->role_failure, RETRY, CAUSE_PERMISSION_DENIED,
@@ -170,7 +170,7 @@ fetch_machine_keys(struct job *job)
     char *role = header ? fetch_metadata(job, http, HTTP_GET, ROLES, header) : NULL;
     char *path = role ? memory_print("%s%.*s", ROLES, (int) strcspn(role, "\r\n"), role) : NULL;
     char *keys = path ? fetch_metadata(job, http, HTTP_GET, path, header) : NULL;
-    const struct identity found = keys ? read_keys(keys) : (struct identity){ NULL };
+    const struct identity found = keys ? read_keys(keys) : (struct identity){};
 
     secret_free(keys);
     free(path);

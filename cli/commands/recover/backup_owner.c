@@ -136,7 +136,7 @@ give_place(const struct recovery *recovery, const struct conf_backend *backup, i
     struct stat marker, found;
     bool is_given;
 
-    if (disk->stat(top, &found) != 0 || disk->statat(top, PLACE_MARKER + 1, &marker) != 0)
+    if (disk->stat(top, &found) != 0 || disk->statat(top, PLACE_MARKER_NAME, &marker) != 0)
         return false;
     self.former_owner = marker.st_uid != self.next_owner ? marker.st_uid : found.st_uid;
     if (self.former_owner == self.next_owner)
@@ -159,9 +159,9 @@ is_other_backup(const struct recovery *self, const struct conf_backend *backup,
     struct report ignored;
     struct place place;
 
-    if (disk->stat(top->fd, &found) != 0 || disk->statat(top->fd, PLACE_MARKER + 1, &marker) != 0 ||
-        marker.st_uid != found.st_uid || found.st_uid == self->owner ||
-        install_is_locked(top->path, ""))
+    if (disk->stat(top->fd, &found) != 0 ||
+        disk->statat(top->fd, PLACE_MARKER_NAME, &marker) != 0 || marker.st_uid != found.st_uid ||
+        found.st_uid == self->owner || install_is_locked(top->path, ""))
         return false;
     return place_inspect_timed(self->conf, backup, PLACE_TIMEOUT_MS, &place, &ignored) == DONE &&
         place.marker.name[0] && strcmp(place.marker.workspace, self->place.marker.workspace) == 0;

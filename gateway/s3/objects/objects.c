@@ -158,7 +158,7 @@ static bool
 lookup_shadowed(struct call *call, const struct bucket_root *bucket, const char *key,
     struct object *self)
 {
-    struct refusal too_long = { S3_NO_ERROR };
+    struct refusal too_long = {};
     char *uri = object_uri(bucket, view_of(key), true, &too_long);
     struct object shadowed = { .exists = false };
     const bool has_succeeded = !uri || object_lookup(call, uri, &shadowed);
@@ -177,7 +177,7 @@ bool
 object_find(struct call *call, const struct bucket_root *bucket, const char *key,
     struct object *self)
 {
-    struct refusal impossible = { S3_NO_ERROR };
+    struct refusal impossible = {};
     char *uri = object_uri(bucket, view_of(key), false, &impossible);
 
     *self = (struct object){ .exists = false };
@@ -556,7 +556,7 @@ remove_parents(struct call *call, char *uri)
 static void
 remove_hidden(struct call *call, const char *key, const struct object *visible)
 {
-    struct refusal impossible = { S3_NO_ERROR };
+    struct refusal impossible = {};
     char *shadowed = object_uri(&call->bucket, view_of(key), true, &impossible);
     struct knarr_result result;
 

@@ -286,7 +286,7 @@ defer_earlier(struct directory *self, struct view first)
     struct call *call = self->listing->call;
 
     for (size_t length = 1; length <= first.length && !call->refusal.error; length++) {
-        struct refusal impossible = { S3_NO_ERROR };
+        struct refusal impossible = {};
         struct knarr_result result;
         char *key, *uri;
 
@@ -447,7 +447,7 @@ enter_prefix(struct listing *self)
     const struct bucket_root *bucket = &self->call->bucket;
     const char *slash = strrchr(self->prefix, '/');
     const size_t length = slash ? (size_t) (slash - self->prefix) : 0;
-    struct refusal impossible = { S3_NO_ERROR };
+    struct refusal impossible = {};
     char *uri = slash
         ? object_uri(bucket, (struct view){ self->prefix, length }, false, &impossible)
         : view_dup(view_of(bucket->uri));

@@ -217,7 +217,7 @@ remover_init(struct remover *self, struct call *call, bool is_helper)
 
     self->call = *call;
     self->call.reply = (struct reply){ .fd = -1 };
-    self->call.refusal = (struct refusal){ S3_NO_ERROR };
+    self->call.refusal = (struct refusal){};
     if (!is_helper)
         return true;
     self->call.knarr = service->helpers++ < HELPERS_MAX

@@ -36,7 +36,7 @@ is_get(const struct call *call)
 static bool
 open_direct(struct call *call, struct object *self, const char **content)
 {
-    struct refusal impossible = { S3_NO_ERROR };
+    struct refusal impossible = {};
     char *uri = object_uri(&call->bucket, view_of(call->key), false, &impossible);
     const bool is_file = uri && uri[strlen(uri) - 1] != '/';
     struct opened_file file;

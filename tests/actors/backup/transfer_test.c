@@ -218,7 +218,7 @@ static void
 removed_files_use_none_of_the_rate(void)
 {
     const struct item file = { .row = { .path = view_of("/a"), .size = MIB } };
-    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB, .rate = { RATE } };
+    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB, .rate.bytes_per_s = RATE };
 
     still_clock_begin();
     fiber_start(&fibers, wait_forever, NULL, NULL);
@@ -237,7 +237,7 @@ a_large_file_has_a_turn_in_each_second_of_a_rate(void)
 {
     const struct item large = { .row = { .path = view_of("/a"), .size = MIB } };
     const struct item small = { .row = { .path = view_of("/b"), .size = SMALL_FILE_BYTES / 4 } };
-    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB, .rate = { RATE } };
+    struct pulls all = { .post = note_credit, .window_bytes = 4 * MIB, .rate.bytes_per_s = RATE };
     struct pull *pulls[QUEUED_FILES];
     uint64_t waited_ms = 0;
 

@@ -226,7 +226,8 @@ a_file_on_the_primary_needs_no_recall(void)
 {
     begin_after_the_release();
     write_redirected();
-    journal_send((struct message){ .tag = RECALL, .recall = { 2, view_of(FILE_PATH) } });
+    journal_send(
+        (struct message){ .tag = RECALL, .recall = { .request = 2, .path = view_of(FILE_PATH) } });
     check(journal_receive(to_router)->tag == RECALLED &&
         envelope_message(journal_received)->recalled.outcome == DONE);
     end();
@@ -239,7 +240,8 @@ recall(const char *path)
     struct message_read_response response = { .size = 1, .mtime_ns = 5 };
     struct body content;
 
-    journal_send((struct message){ .tag = RECALL, .recall = { 2, view_of(path) } });
+    journal_send(
+        (struct message){ .tag = RECALL, .recall = { .request = 2, .path = view_of(path) } });
     response.request = pass_until(to_reader, READ_REQUEST)->read_request.request;
     body_copy(&content, view_of("x"));
     journal_send_with((struct message){ READ_RESPONSE, .read_response = response }, &content);
@@ -291,7 +293,8 @@ a_stop_drops_the_requests_that_wait(void)
     journal_send((struct message){ .tag = FINISH });
     gate_flush();
     change(RELEASE, FILE_PATH, "", CONTENT_ID);
-    journal_send((struct message){ .tag = RECALL, .recall = { 2, view_of(FILE_PATH) } });
+    journal_send(
+        (struct message){ .tag = RECALL, .recall = { .request = 2, .path = view_of(FILE_PATH) } });
     send_change(PUT, UNRULED_PATH, "", 0);
     gate_change();
     journal_send((struct message){ .tag = LOCATE, .locate.path = view_of(UNRULED_PATH) });

@@ -54,7 +54,7 @@ static const char *
 receive(const json_t *row, const char *with_secret, struct view body, size_t piece,
     struct bytes *content)
 {
-    struct refusal refusal = { S3_NO_ERROR };
+    struct refusal refusal = {};
     struct payload payload = { .size = 0 };
     struct signature signature;
     struct target target;
@@ -210,7 +210,7 @@ the_crc_of_the_whole_follows_from_the_crcs_of_its_parts(void)
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         const struct checksum_kind *kind = checksum_find(rows[i][0]);
-        struct checksum whole = { NULL }, part = { NULL };
+        struct checksum whole = {}, part = {};
         char text[CHECKSUM_TEXT_BYTES];
 
         sum_of(&whole, kind, "123456789");

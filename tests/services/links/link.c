@@ -11,9 +11,10 @@
 enum {
     QUEUE_BYTES = 64 << 10, /* every queue holds so many */
     HELD_BYTES = 128 << 20, /* a second of 1 Gbit/s */
-    OVERTAKEN_MS = 10,      /* the maximum extra delay of a reordered packet */
-    NS_PER_MS = 1000 * 1000,
 };
+
+constexpr double OVERTAKEN_MS = 10; /* the maximum extra delay of a reordered packet */
+constexpr double NS_PER_MS = 1000 * 1000;
 
 void
 link_init(struct link *self, unsigned seed)

@@ -244,7 +244,7 @@ vfs_days(sqlite3_vfs *vfs, double *days)
     sqlite3_int64 ms;
 
     vfs_time(vfs, &ms);
-    *days = (double) ms / DAY_MS;
+    *days = (double) ms / (double) DAY_MS;
     return SQLITE_OK;
 }
 

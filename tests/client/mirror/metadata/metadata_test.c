@@ -24,8 +24,8 @@ lines_are_printed_as_they_were_parsed(void)
         "",
         "knarr.owner: 999(post%20gres)\n",
         "knarr.group: 4294967294\nknarr.mode: 3755\n",
-        "knarr.acl: u::rwx,u:1001(bob):r--,g::r-x,g:3:--x,m::r-x,o::r-x\n"
-        "knarr.default-acl: u::rwx,g::---,o::---\n",
+        ("knarr.acl: u::rwx,u:1001(bob):r--,g::r-x,g:3:--x,m::r-x,o::r-x\n"
+         "knarr.default-acl: u::rwx,g::---,o::---\n"),
         "knarr.xattr: user.a%3Db=AAo=\nknarr.xattr: user.empty=\nknarr.omitted: acl,xattr\n",
     };
 
