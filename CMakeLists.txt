@@ -87,8 +87,6 @@ target_link_libraries(knarr_mirror PUBLIC knarr_client knarr_conf)
 layer(gateway knarr_client knarr_conf knarr_base PkgConfig::MICROHTTPD PkgConfig::JANSSON
       PkgConfig::EXPAT PkgConfig::ZIP PkgConfig::ZLIB PkgConfig::ARGON2 PkgConfig::SECCOMP
       PkgConfig::CRYPTO)
-file(GLOB page CONFIGURE_DEPENDS gateway/page/*.html gateway/page/*.css gateway/page/*.js gateway/page/*.svg)
-set_source_files_properties(gateway/page/page.c PROPERTIES OBJECT_DEPENDS "${page}") # base/system/embed.h
 
 include(cmake/programs.cmake)
 include(cmake/install.cmake)

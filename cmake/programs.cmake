@@ -4,8 +4,6 @@ list(FILTER sources EXCLUDE REGEX "/(main|table)\\.c$")
 add_library(knarr_cli STATIC ${sources})
 target_link_libraries(knarr_cli PUBLIC knarr_mirror PkgConfig::POPT)
 target_include_directories(knarr_cli PRIVATE $<TARGET_PROPERTY:knarr_actors,INTERFACE_INCLUDE_DIRECTORIES>)
-set_source_files_properties(cli/commands/recover/settings.c PROPERTIES
-                            OBJECT_DEPENDS ${CMAKE_SOURCE_DIR}/packaging/ov.conf) # base/system/embed.h
 
 # All commands, with the server's code: see cli/table.h.
 add_library(knarr_server INTERFACE)

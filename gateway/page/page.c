@@ -1,46 +1,66 @@
-/*
- * page - GET / and /page/...: the web page.
- *
- * The files of the page are part of the program.  CMakeLists.txt lists the files, so any change
- * builds page.c again.
- */
+/* page - GET / and /page/...: the web page, whose files are part of the program. */
 
 #include "gateway/page/page.h"
-#include "base/system/embed.h"
 #include "gateway/request/answer.h"
 
 #include <string.h>
 
-EMBED_FILE(page_index, "gateway/page/index.html");
-EMBED_FILE(page_icon, "gateway/page/icon.svg");
-EMBED_FILE(page_style, "gateway/page/page.css");
-EMBED_FILE(page_page, "gateway/page/page.js");
-EMBED_FILE(page_backups, "gateway/page/backups.js");
-EMBED_FILE(page_files, "gateway/page/files.js");
-EMBED_FILE(page_hour, "gateway/page/hour.js");
-EMBED_FILE(page_server, "gateway/page/server.js");
-EMBED_FILE(page_actions, "gateway/page/actions.js");
-EMBED_FILE(page_dialog, "gateway/page/dialog.js");
-EMBED_FILE(page_uris, "gateway/page/uris.js");
-EMBED_FILE(page_words, "gateway/page/words.js");
+static const unsigned char index_html[] = {
+#embed "index.html"
+};
+static const unsigned char icon_svg[] = {
+#embed "icon.svg"
+};
+static const unsigned char page_css[] = {
+#embed "page.css"
+};
+static const unsigned char page_js[] = {
+#embed "page.js"
+};
+static const unsigned char backups_js[] = {
+#embed "backups.js"
+};
+static const unsigned char files_js[] = {
+#embed "files.js"
+};
+static const unsigned char hour_js[] = {
+#embed "hour.js"
+};
+static const unsigned char server_js[] = {
+#embed "server.js"
+};
+static const unsigned char actions_js[] = {
+#embed "actions.js"
+};
+static const unsigned char dialog_js[] = {
+#embed "dialog.js"
+};
+static const unsigned char uris_js[] = {
+#embed "uris.js"
+};
+static const unsigned char words_js[] = {
+#embed "words.js"
+};
 
 static const char script[] = "text/javascript; charset=utf-8";
 
 static const struct {
-    const char *name, *type, *begin, *end;
+    const char *name, *type;
+    const void *bytes;
+    size_t size;
 } files[] = {
-    { "", "text/html; charset=utf-8", page_index_begin, page_index_end },
-    { "icon.svg", "image/svg+xml", page_icon_begin, page_icon_end },
-    { "page.css", "text/css; charset=utf-8", page_style_begin, page_style_end },
-    { "page.js", script, page_page_begin, page_page_end },
-    { "backups.js", script, page_backups_begin, page_backups_end },
-    { "files.js", script, page_files_begin, page_files_end },
-    { "hour.js", script, page_hour_begin, page_hour_end },
-    { "server.js", script, page_server_begin, page_server_end },
-    { "actions.js", script, page_actions_begin, page_actions_end },
-    { "dialog.js", script, page_dialog_begin, page_dialog_end },
-    { "uris.js", script, page_uris_begin, page_uris_end },
-    { "words.js", script, page_words_begin, page_words_end },
+    { "", "text/html; charset=utf-8", index_html, sizeof index_html },
+    { "icon.svg", "image/svg+xml", icon_svg, sizeof icon_svg },
+    { "page.css", "text/css; charset=utf-8", page_css, sizeof page_css },
+    { "page.js", script, page_js, sizeof page_js },
+    { "backups.js", script, backups_js, sizeof backups_js },
+    { "files.js", script, files_js, sizeof files_js },
+    { "hour.js", script, hour_js, sizeof hour_js },
+    { "server.js", script, server_js, sizeof server_js },
+    { "actions.js", script, actions_js, sizeof actions_js },
+    { "dialog.js", script, dialog_js, sizeof dialog_js },
+    { "uris.js", script, uris_js, sizeof uris_js },
+    { "words.js", script, words_js, sizeof words_js },
 };
 
 /*
@@ -57,8 +77,7 @@ page(struct request *request)
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         if (strcmp(files[i].name, request->rest) != 0)
             continue;
-        answer_static(request, 200, files[i].type,
-            (struct view){ files[i].begin, (size_t) (files[i].end - files[i].begin) });
+        answer_static(request, 200, files[i].type, (struct view){ files[i].bytes, files[i].size });
         answer_header(request, "Content-Security-Policy", "%s", policy);
         answer_header(request, "Referrer-Policy", "no-referrer");
         answer_header(request, "Cache-Control", "no-cache");

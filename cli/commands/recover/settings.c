@@ -18,7 +18,6 @@
 #include "base/health/remedy.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
-#include "base/system/embed.h"
 #include "base/system/listener.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
@@ -34,7 +33,9 @@
 #define ITEMS_SETTING "storage.agfs.backups.items"
 #define OPENVIKING_NAME "knarr.conf" /* beside the ov.conf of an OpenViking on knarr */
 
-EMBED_FILE(package_conf, "packaging/ov.conf");
+static const char package_conf[] = {
+#embed "../../../packaging/ov.conf" suffix(, 0)
+};
 
 /* ---- the file ------------------------------------------------------------------------------ */
 
@@ -216,7 +217,7 @@ static enum outcome
 examine_file(struct recovery *self)
 {
     struct conf *present = install_may_exist(self->file) ? settings_load(self->file) : NULL;
-    struct conf *package = settings_parse_quietly(package_conf_begin, self->file);
+    struct conf *package = settings_parse_quietly(package_conf, self->file);
     enum outcome outcome = DONE;
 
     self->replaces_package = present && package && json_equal(present->json, package->json);
