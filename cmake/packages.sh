@@ -16,23 +16,22 @@ packages_libraries="
 packages_build="ninja-build pkg-config $packages_libraries"
 
 # Groups for the tests.  tests/parts.txt names the groups and the other packages of each part.
-packages_stories="
-    python3 python3-pytest python3-zmq python3-msgpack python3-cryptography mount util-linux procps strace openssl
-"
+# Their Python libraries are in tests/requirements.txt.  Other users may be unable to reach build/venv, so they run Debian's python3.
+packages_stories="python3 mount util-linux procps strace openssl"
 packages_disks="bindfs exfat-fuse exfatprogs ntfs-3g e2fsprogs xfsprogs btrfs-progs"
 packages_ceph="radosgw ceph-mon ceph-osd ceph-common"
 packages_swift="swift-proxy swift-account swift-container swift-object memcached"
 packages_clients="curl rclone cadaver davfs2 litmus s3cmd awscli python3-boto3 s3fs restic"
-packages_browser="chromium chromium-driver python3-selenium"
+packages_browser="chromium chromium-driver"
 
 # cpack finds the dependencies of the .deb with these tools.
 packages_deb="dpkg-dev file"
 
-# The quick tests: a formatter, Python clients, an S3-compatible service, and a .deb.
+# The quick tests: a formatter, an S3-compatible service, a .deb, and the Python client on Debian's own interpreter.
 packages_test="
     $packages_stories $packages_disks $packages_ceph
     clang-format git binutils $packages_deb mandoc restic etcd-server
-    python3-fsspec python3-pip python3-setuptools python3-wheel
+    python3-zmq python3-msgpack python3-fsspec python3-pip python3-setuptools python3-wheel
 "
 
 # cmake/tsan-libraries.sh builds libzmq and czmq from Debian's sources.
@@ -46,8 +45,8 @@ packages_release="git python3-pip python3-setuptools python3-wheel"
 
 # Side by side with knarr in bench/: what people use today, and where time goes.
 packages_bench="
-    python3 rsync lsyncd rclone s3cmd curl e2fsprogs mount util-linux procps
-    nginx-light wrk restic time python3-fusepy iproute2 $packages_ceph
+    rsync lsyncd rclone s3cmd curl e2fsprogs mount util-linux procps
+    nginx-light wrk restic time libfuse2 iproute2 $packages_ceph
 "
 
 # docker/rig: an engine where there is none, and what its containers have inside.

@@ -5,6 +5,10 @@ file(READ tests/parts.txt table)
 string(REGEX MATCHALL "\n[a-z][^ ]*" test_parts "${table}")
 list(TRANSFORM test_parts STRIP)
 
+# ./check makes this virtual environment.  It comes first in each test's PATH, for the scripts that begin with `env python3`.
+set(venv_programs ${CMAKE_SOURCE_DIR}/build/venv/bin)
+set(python ${venv_programs}/python3)
+
 # These tests take some ten seconds.  They begin before the short stories, so no test runs alone at the end.
 set(early_tests "^form/(install|clang_format)$|/(group|local_states|session|staging)_test$|/local_disks_test_")
 
@@ -29,7 +33,8 @@ function(test_in_part test kind part)
     set(seconds 900)
   endif()
   set_property(TEST ${test} APPEND PROPERTY LABELS ${kind} ${tier} part:${part})
-  set_tests_properties(${test} PROPERTIES TIMEOUT ${seconds})
+  set_tests_properties(${test} PROPERTIES TIMEOUT ${seconds}
+                       ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${venv_programs})
   if(test MATCHES "${early_tests}")
     set_tests_properties(${test} PROPERTIES COST 150)
   endif()

@@ -12,7 +12,7 @@ jobs:
       matrix:
         debian: [bookworm, trixie]
     container:
-      image: buildpack-deps:${{ matrix.debian }}-scm # Debian with git
+      image: python:3.15-${{ matrix.debian }} # Debian with git, and Python 3.15 beside Debian's own
       options: --init --privileged # the tests and the build roots mount file systems in namespaces
     env: # the checkout belongs to another user than the container's root
       GIT_CONFIG_COUNT: 1

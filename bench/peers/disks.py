@@ -20,10 +20,10 @@ SECTOR_BYTES = 512
 
 def serve_slow_file(image, path, flush_ms):
     """Show the image at `path`, until that is unmounted."""
-    import fusepy  # not at the top, because the tests import each benchmark without its packages
+    import fuse  # not at the top, because the tests import each benchmark without its packages
     fd = os.open(image, os.O_RDWR)
 
-    class SlowFile(fusepy.Operations):
+    class SlowFile(fuse.Operations):
         def getattr(self, *_):
             return {'st_mode': stat.S_IFREG | 0o600, 'st_nlink': 1, 'st_size': os.fstat(fd).st_size}
 
@@ -37,7 +37,7 @@ def serve_slow_file(image, path, flush_ms):
             time.sleep(flush_ms / 1000)
 
     os.setsid()  # after Ctrl-C, ext4 still needs us to unmount
-    fusepy.FUSE(SlowFile(), str(path), foreground=True, nothreads=True, direct_io=True, big_writes=True)
+    fuse.FUSE(SlowFile(), str(path), foreground=True, nothreads=True, direct_io=True, big_writes=True)
 
 
 @contextlib.contextmanager

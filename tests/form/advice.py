@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each command that a message advises is marked, so that its reader gets sudo and --config (base/health/remedy.h).
 
 This finds "run knarr verify" and "To go on: knarr verify". A request for --help needs no mark.

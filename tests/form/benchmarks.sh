@@ -3,5 +3,5 @@
 set -eu
 
 for script in $(find bench -type f -executable); do
-    /usr/bin/python3 -B -c 'import os, runpy, sys; sys.path[0] = os.path.dirname(sys.argv[1]); runpy.run_path(sys.argv[1])' "$script"
+    python3 -B -c 'import os, runpy, sys; sys.path[0] = os.path.dirname(sys.argv[1]); runpy.run_path(sys.argv[1])' "$script"
 done

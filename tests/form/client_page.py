@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The messages and causes in docs/reference/zeromq-client.md agree with the tables that define them.
 
 The page writes a message as ["STAT", id, uri:str, detailed?], and may leave out its last optional fields.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each link in a document leads to a file of the project, and to a heading of that file."""
 
 import glob

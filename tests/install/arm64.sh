@@ -7,6 +7,7 @@ set -eu
 
 tests()
 {
+    build/venv/bin/python -m pip install --quiet --requirement tests/requirements.txt
     cmake --preset dev >/dev/null
     cmake --build --preset dev --target unit_tests knarr knarrd knarr-worker knarr-gateway
     tests/install/arm64_kernel.sh build/dev/bin gateway_sandbox_test

@@ -80,7 +80,7 @@ def test_the_newest_setuptools_builds_the_client_and_deprecates_nothing(site):
     if not newest:
         raise LeftOut("needs PyPI")
     copy_sources(site)
-    # Without -S, setuptools would prefer Debian's older libraries to its own.
+    # Without -S, setuptools would prefer the libraries of our environment to its own.
     done = subprocess.run([sys.executable, "-S", "-c", "from setuptools import build_meta; build_meta.build_wheel('..')"],
                           cwd=site.path("source"), env={"PYTHONPATH": newest}, capture_output=True, text=True)
     assert done.returncode == 0 and not re.search("SetuptoolsDeprecationWarning|Experimental", done.stderr), done.stderr
@@ -105,12 +105,12 @@ def test_the_follower_of_the_page_for_applications_explains_a_wrong_socket_in_on
 
 @pytest.mark.slow
 def test_pip_installs_the_client_and_the_examples_run(site):
-    """With Debian's setuptools.  The examples of the documents run as printed."""
+    """With Debian's Python and setuptools, the oldest that the client supports.  The examples of the documents run as printed."""
     copy_sources(site)
     environment = {**site.environment(), "PYTHONPATH": site.path("site")}
 
     def python(*words):
-        done = subprocess.run([sys.executable, *words], cwd=site.directory, env=environment, stdin=subprocess.DEVNULL,
+        done = subprocess.run(["/usr/bin/python3", *words], cwd=site.directory, env=environment, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout

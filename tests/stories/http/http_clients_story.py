@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 
 from support import TIMEOUT_SECONDS, LeftOut, content_of, flaky, has, registries, until
@@ -267,6 +268,6 @@ client.close()
 
 def test_the_file_operations_of_the_python_sdk_work(site):
     serve(site)
-    done = subprocess.run(["/usr/bin/python3", "-c", SDK_SCRIPT, site.url], capture_output=True, timeout=TIMEOUT_SECONDS,
+    done = subprocess.run([sys.executable, "-c", SDK_SCRIPT, site.url], capture_output=True, timeout=TIMEOUT_SECONDS,
                           env=dict(os.environ, PYTHONPATH=fetched(registries.sdk), HOME=site.directory))
     assert done.returncode == 0, done.stderr.decode()

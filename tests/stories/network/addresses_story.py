@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 
 import pytest
 
@@ -68,7 +69,7 @@ def test_a_worker_and_each_client_find_the_address_that_answers(site, net, fault
         join_and_start_worker(site, line)
         write_from_far(site, net, "a.txt")
         # ZeroMQ connects in a thread of its own, which would be in another region.
-        subprocess.run(["/usr/bin/python3", "-c", "import knarr, sys; knarr.Client(sys.argv[2], server_key=sys.argv[4], key=sys.argv[6])"
+        subprocess.run([sys.executable, "-c", "import knarr, sys; knarr.Client(sys.argv[2], server_key=sys.argv[4], key=sys.argv[6])"
                         ".mv('a.txt', 'b.txt')", *client_options(site, NAME)], check=True,
                        env={"PYTHONPATH": os.path.dirname(knarr.__path__[0]), "PYTHONDONTWRITEBYTECODE": "1"})
     with net.inside("home"):

@@ -10,6 +10,7 @@ import configparser
 import os
 import re
 import subprocess
+import sys
 import xml.etree.ElementTree
 
 from support import LeftOut, content_of, registries
@@ -89,7 +90,7 @@ def configure(site, checkout):
 def fetch(site):
     source = os.environ.get("KNARR_S3_TESTS", "https://github.com/ceph/s3-tests")
     steps = (["git", "clone", "--quiet", source, "s3-tests"], ["git", "-C", "s3-tests", "checkout", "--quiet", COMMIT],
-             ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--target", "libraries", "-r", "s3-tests/requirements.txt"])
+             [sys.executable, "-m", "pip", "install", "--quiet", "--target", "libraries", "-r", "s3-tests/requirements.txt"])
     if not all(registries.fetched("ceph/s3-tests", step, site.directory, 600) for step in steps):
         raise LeftOut("GitHub or PyPI does not answer; $KNARR_S3_TESTS may name a clone of ceph/s3-tests")
     return site.path("s3-tests")
@@ -97,7 +98,7 @@ def fetch(site):
 
 def test_only_known_tests_of_ceph_s3_tests_fail(site):
     checkout = fetch(site)
-    subprocess.run(["/usr/bin/python3", "-S", "-m", "pytest", "-q", "--tb=no", "-rN", "--disable-warnings",
+    subprocess.run([sys.executable, "-S", "-m", "pytest", "-q", "--tb=no", "-rN", "--disable-warnings",
                     "--junitxml", site.path("results.xml"), *FILES], cwd=checkout, timeout=MOST_SECONDS,
                    env={"S3TEST_CONF": configure(site, checkout), "HOME": site.directory, "PYTHONPATH": site.path("libraries")})
     cases = list(xml.etree.ElementTree.parse(site.path("results.xml")).iter("testcase"))

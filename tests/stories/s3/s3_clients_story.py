@@ -10,9 +10,10 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import urllib.request
 
-from support import TIMEOUT_SECONDS, LeftOut, content_of, has, project_path, needs_root, registries, until
+from support import TIMEOUT_SECONDS, LeftOut, content_of, has, project_path, needs_root, until
 from support.packed import fits_inode
 from support.s3_endpoint import Endpoint, files, same_files
 
@@ -154,31 +155,27 @@ def test_aws_copies_and_syncs_and_copies_a_large_object_on_the_server(site):
     same_files(s3.stored("data"), {"copy": content_of(top + "/large")})
 
 
-def with_boto3(s3, url, style, **variables):
+def with_boto3(python, s3, url, style, **variables):
     """The forms of bodies, and the hosts."""
     top = make_files(s3.site)
     program = project_path("tests/stories/s3/s3_boto3.py")
-    variables["PYTHONPATH"] = os.pathsep.join(filter(None, [variables.get("PYTHONPATH"), project_path("tests/stories")]))
-    output = client(s3, "python3", program, KNARR_STORY_TIMEOUT=str(TIMEOUT_SECONDS), **variables)(url, style)
+    output = client(s3, python, program, PYTHONPATH=project_path("tests/stories"), KNARR_STORY_TIMEOUT=str(TIMEOUT_SECONDS), **variables)(url, style)
     same_files(s3.stored("boto"), files(top))
     return output
 
 
 def test_debians_boto3_transfers_in_parts_with_checksums_and_links(site):
     s3 = Endpoint(site)
-    has(with_boto3(s3, s3.url, "path"), "SHA-256")
+    has(with_boto3("/usr/bin/python3", s3, s3.url, "path"), "SHA-256")
 
 
 def test_the_newest_boto3_uses_tls_host_names_and_trailing_checksums(site):
-    newest = registries.boto3(site.directory)
-    if not newest:
-        raise LeftOut("needs PyPI")
     certificate, key = site.path("cert.pem"), site.path("key.pem")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=s3.knarr.test",
                     "-addext", "subjectAltName=DNS:s3.knarr.test,DNS:*.s3.knarr.test", "-keyout", key, "-out", certificate],
                    check=True, capture_output=True)
     s3 = Endpoint(site, domains=["s3.knarr.test"], tls_certificate_file=certificate, tls_key_file=key)
-    has(with_boto3(s3, "https://s3.knarr.test:%d" % s3.port, "virtual", PYTHONPATH=newest, SSL_CERT_FILE=certificate),
+    has(with_boto3(sys.executable, s3, "https://s3.knarr.test:%d" % s3.port, "virtual", SSL_CERT_FILE=certificate),
         "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "boto.s3.knarr.test")
 
 

@@ -1,4 +1,4 @@
-"""The page for people, in a real browser.  Needs chromium, chromium-driver and python3-selenium."""
+"""The page for people, in a real browser.  Needs chromium and chromium-driver."""
 
 import contextlib
 import os
@@ -8,6 +8,9 @@ import signal
 import subprocess
 
 import pytest
+from selenium import webdriver
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
 
 from support import backup, content_of, flaky, has, same, tree, until
 from support.gateway import addresses, ask, await_gateway, metrics, serve, user_key
@@ -15,15 +18,7 @@ from support.health import verdict
 from support.nginx import behind_nginx, needs_nginx
 from support.s3_uris import with_s3
 
-try:
-    from selenium import webdriver
-    from selenium.webdriver.chrome.service import Service
-    from selenium.webdriver.common.by import By
-except ImportError:
-    webdriver = None
-
-pytestmark = pytest.mark.skipif(not webdriver or not shutil.which("chromedriver"),
-                                reason="needs python3-selenium and chromium-driver")
+pytestmark = pytest.mark.skipif(not shutil.which("chromedriver"), reason="needs chromium-driver")
 
 EVIL = "<img src=x onerror=document.title='evil'>&amp; ä 5 %.txt"
 ROLES = ("button", "link", "textbox", "table", "image", "meter", "progressbar", "checkbox", "radio", "searchbox", "dialog")

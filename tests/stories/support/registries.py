@@ -12,8 +12,8 @@ If a registry cannot be reached, the function prints the reason and returns None
 import glob
 import os
 import subprocess
+import sys
 import tarfile
-import venv
 
 COMMAND_LINE = "@openviking/cli-linux-x64@0.4.20"
 SDK = "openviking-sdk"
@@ -43,7 +43,7 @@ def command_line(directory):
 
 def from_pypi(name, directory):
     target = os.path.join(directory, name)
-    command = ["/usr/bin/python3", "-m", "pip", "install", "--quiet", "--no-compile", "--target", target, name]
+    command = [sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", target, name]
     return target if fetched(name, command, directory) else None
 
 
@@ -63,6 +63,7 @@ def rclone(directory):
 
 def openviking_server(version, directory):
     name, target = "openviking==" + version, os.path.join(directory, "openviking-" + version)
-    venv.create(target, symlinks=True)
-    command = ["/usr/bin/python3", "-m", "pip", "--python", target + "/bin/python", "install", "--quiet", "--no-compile", name]
+    # Debian's Python, because some of OpenViking's libraries have no build for ours.
+    subprocess.run(["/usr/bin/python3", "-m", "venv", "--without-pip", target], check=True)
+    command = [sys.executable, "-m", "pip", "--python", target + "/bin/python", "install", "--quiet", "--no-compile", name]
     return target + "/bin/openviking-server" if fetched(name, command, directory, 8 * SECONDS) else None
