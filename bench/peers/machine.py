@@ -75,7 +75,7 @@ def drop_caches(pids):
     """Empty the page cache of the machine.  The kernel keeps mapped pages, so first take the mapped files of the disk
     from these processes: else a database like Garage's would stay in memory."""
     for pid in pids:
-        process = os.pidfd_open(pid)
+        process = LIBC.pidfd_open(pid, 0)  # portable builds of Python lack os.pidfd_open()
         for line in read(f'/proc/{pid}/maps').splitlines():
             begin, end = (int(number, 16) for number in line.split()[0].split('-'))
             if DISK in line:  # one call takes less than 2 GiB, and a map may be far larger than its file

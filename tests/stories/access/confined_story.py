@@ -1,6 +1,7 @@
 """What a broken gateway, or another user of the machine, can get. tests/gateway/core/sandbox_test.c attacks the sandbox itself."""
 
 import base64
+import ctypes
 import glob
 import json
 import os
@@ -108,12 +109,12 @@ def test_a_gateway_cannot_outlive_its_server(site):
     """The next server would take a survivor for an operator. SIGSTOP stands for an attacker who ignores signals."""
     serve(site)
     (pid,) = children(site.servers[-1].pid)
-    gateway = os.pidfd_open(pid)
-    signal.pidfd_send_signal(gateway, signal.SIGSTOP)
+    gateway = ctypes.CDLL(None).pidfd_open(pid, 0)  # portable builds of Python lack os.pidfd_open()
+    os.kill(pid, signal.SIGSTOP)
     site.knarr("config", "reload")
     site.stop()
     if not select.select([gateway], [], [], TIMEOUT_SECONDS)[0]:
-        signal.pidfd_send_signal(gateway, signal.SIGKILL)
+        os.kill(pid, signal.SIGKILL)
         raise AssertionError("the gateway has outlived the server")
 
 
