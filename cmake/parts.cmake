@@ -10,7 +10,7 @@ set(venv_programs ${CMAKE_SOURCE_DIR}/build/venv/bin)
 set(python ${venv_programs}/python3)
 
 # These tests take some ten seconds.  They begin before the short stories, so no test runs alone at the end.
-set(early_tests "^form/(install|clang_format)$|/(group|local_states|session|staging)_test$|/local_disks_test_")
+set(early_tests "^form/(install|clang_format|lint_clang-tidy|planted_findings)$|/(group|local_states|session|staging)_test$|/local_disks_test_")
 
 # Gives the test its labels (KIND, "quick" or "long", "part:PART") and its timeout.  A build with
 # sanitizers has a part of its own for all tests, and ASan has two more for its simulations.
