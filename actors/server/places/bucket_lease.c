@@ -167,6 +167,15 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
         report);
 }
 
+/* Even an operator cannot take the lease of a primary in an unknown format. */
+static enum outcome
+check_format(struct bucket_lease *self, struct report *report)
+{
+    struct marker marker;
+
+    return marker_read(self->kind, self->backend, self->place, &marker, report);
+}
+
 enum outcome
 bucket_lease_check(const struct conf *conf, struct workspace *workspace, struct report *report)
 {
@@ -196,8 +205,9 @@ bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct w
     if (!*lease)
         outcome = lease_new(lease, conf, report);
     self = *lease;
-    if (outcome == DONE && workspace)
-        outcome = check_last_user(self, conf, workspace, report);
+    if (outcome == DONE)
+        outcome =
+            workspace ? check_last_user(self, conf, workspace, report) : check_format(self, report);
     if (outcome == DONE)
         outcome = read_lease(self, text, report);
     if (outcome == DONE && text[0] && !begins(text, self->workspace))

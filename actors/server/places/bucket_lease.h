@@ -24,6 +24,8 @@
  * to the primary, and changes no other bucket (base/system/lease.h). But a request may already be
  * in the network. So a start follows only its own last run, as the primary's marker tells. Any
  * other server needs an operator, who knows that the old machine is off.
+ *
+ * Another layout of the lease must raise the format in the primary's marker, which we read first.
  */
 
 #include "actors/runtime/actor.h"

@@ -1,8 +1,11 @@
 """State in a format that knarr does not know is refused, and stays as it is."""
 
+import base64
 import contextlib
 import glob
 import hashlib
+import hmac
+import json
 import os
 import shutil
 import signal
@@ -11,8 +14,11 @@ import struct
 
 import msgpack
 
-from support import content_of, has, manifest, needs_no_worker, replace
+from support import backup, content_of, gateway, has, manifest, needs_no_worker, replace, s3_api
+from support.attach import INDEX, installed
+from support.buckets import bucket, store
 from support.places import await_down, start_is_refused
+from support.workers import FAR, Worker
 
 ADVICE = "use the version of knarr that wrote"
 
@@ -99,6 +105,22 @@ def test_a_primary_in_an_unknown_format_stays_untouched(site):
     with untouched(site.path("data/viking")):
         start_is_refused(site, "has format 2", ADVICE)
         commands_refuse(site, OFFLINE, "has format 2", ADVICE)
+
+
+def test_a_primary_in_a_bucket_in_an_unknown_format_keeps_its_lease(site):
+    with bucket(site) as service:
+        site.configure(agfs={"backend": "s3", "s3": store(service)["s3"]})
+        site.start()
+        site.write("a", "one", "--wait")
+        site.stop(signal.SIGKILL)
+        marker = f"/{service.bucket}/openviking/.knarr-place"
+        text = service.ask("GET", marker)[2].replace(b"\nformat 1\n", b"\nformat 2\n")
+        assert service.ask("PUT", marker, "", text)[0] == 200
+        before = service.stored(service.bucket)
+        assert any(name.endswith("knarr-lease") for name in before)
+        start_is_refused(site, "has format 2", ADVICE)
+        commands_refuse(site, ["backup accept primary", "recover"], "has format 2", ADVICE)
+        assert service.stored(service.bucket) == before
 
 
 def backup_stays_down(site, *parts):
