@@ -671,8 +671,11 @@ primary_is_intact(const struct conf *conf, struct workspace *workspace)
     enum start_action action;
     struct report ignored;
 
-    return place_is_persistent(&conf->primary) && decide_start(&self, &action, &ignored) == DONE &&
-        action == START_CONTINUE;
+    if (!place_is_persistent(&conf->primary))
+        return false;
+    return decide_start(&self, &action, &ignored) == DONE
+        ? action == START_CONTINUE
+        : self.place.marker.format > MARKER_FORMAT;
 }
 
 enum outcome

@@ -44,7 +44,10 @@ enum outcome primary_begin(const struct conf *, struct workspace *, bool is_prom
 
 /* Decide like primary_begin(), but change nothing. The workspace need not exist. */
 enum outcome primary_check(const struct conf *, struct workspace *, struct report *);
-/* Return true if the primary and its catalog are both there, and fit together. */
+/*
+ * Return true if the primary and its catalog are both there, and fit together. A primary in an
+ * unknown format counts as intact, so that no promotion gives up its changes.
+ */
 bool primary_is_intact(const struct conf *, struct workspace *);
 /* Only compare the encryption of the files with the configuration. A server may be running. */
 enum outcome primary_check_encryption(const struct conf *, struct report *);

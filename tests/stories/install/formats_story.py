@@ -107,6 +107,14 @@ def test_a_primary_in_an_unknown_format_stays_untouched(site):
         commands_refuse(site, OFFLINE, "has format 2", ADVICE)
 
 
+def test_no_promotion_takes_a_primary_in_an_unknown_format_for_lost(site):
+    needs_no_worker("only a backup on this machine is promoted in place")
+    crashed(site)
+    renumber_marker(site.path("data/viking"))
+    with untouched(site.path("data"), site.path("b1")):
+        commands_refuse(site, ["promote b1 --yes"], "are intact", "Start the server")
+
+
 def test_a_primary_in_a_bucket_in_an_unknown_format_keeps_its_lease(site):
     with bucket(site) as service:
         site.configure(agfs={"backend": "s3", "s3": store(service)["s3"]})
