@@ -2,6 +2,7 @@
 
 #include "actors/backup/versions/prune.h"
 #include "actors/manifest/prune_scope.h"
+#include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
@@ -36,10 +37,13 @@ reader_open(struct reader *self, const struct conf_backend *backup, const char *
     const struct backend_args args = { .name = backup->name,
         .place = backup->place,
         .is_reader = true };
+    struct marker marker;
     struct report report;
 
     *self = (struct reader){ .place.kind = backend_kind_find("local"), .path = path };
     if (self->place.kind->open(&self->place.backend, &args, &report) == DONE &&
+        marker_read(self->place.kind, self->place.backend, backup->place, &marker, &report) ==
+            DONE &&
         manifest_open(&self->manifest, self->place, NULL, &report) == DONE)
         return true;
     fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));

@@ -155,6 +155,23 @@ def test_a_backup_in_an_unknown_format_stays_untouched(site):
         backup_is_not_restored(site, "has format 2", ADVICE)
 
 
+def test_a_worker_prunes_nothing_in_an_unknown_format(site):
+    site.configure([FAR])
+    site.start()
+    worker = Worker(site, backup=backup("far", site.path("far"), keep_days=7))
+    for content in "one", "two":
+        site.write("a", content, "--wait")
+    assert worker.stop() == 0
+    renumber_marker(site.path("far"))
+    with untouched(site.path("far")):
+        worker.start()
+        await_down(site, "far", "has format 2", ADVICE)
+        for words in ["status"], ["--versions-before", "0s"], ["--versions-before", "0s", "--yes"]:
+            done = site.run("--config", worker.conf, *words, name="knarr-worker")
+            assert done.returncode == 1, words
+            has(done.stderr.decode(), "has format 2", ADVICE)
+
+
 def test_an_intake_log_in_an_unknown_format_stays_untouched(site):
     needs_no_worker("a worker outlives the kill, and empties its log")
     crashed(site)
