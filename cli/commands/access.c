@@ -545,6 +545,8 @@ list_keys(struct access_command *self)
     {
         if (!listed_key_read(&key, name, record))
             print_revoked_user(&json, name);
+        else if (!listed_key_is_known(&key))
+            print_key(&json, &key, "unknown");
         else if (key.parent && !listed_key_parent(&key, s3))
             print_invalid_key(&json, &key);
         else

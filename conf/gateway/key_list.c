@@ -52,6 +52,22 @@ listed_key_read(struct listed_key *self, const char *name, json_t *record)
 }
 
 bool
+listed_key_is_known(const struct listed_key *self)
+{
+    static const char *const roles[] = { "admin", "user", "read-write", "read-only", "add-only" };
+    static const char *const fields[] = { "role", "account", "user", "parent", "buckets", "end",
+        "salt" };
+    size_t known_fields = 0;
+    bool has_known_role = false;
+
+    for (size_t i = 0; i < sizeof roles / sizeof *roles; i++)
+        has_known_role |= strcmp(self->role, roles[i]) == 0;
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+        known_fields += json_object_get(self->record, fields[i]) != NULL;
+    return has_known_role && known_fields == json_object_size(self->record);
+}
+
+bool
 listed_key_has_ended(const struct listed_key *self)
 {
     return self->end_s != 0 && self->end_s <= (json_int_t) (clock_wall_ns() / 1000000000);

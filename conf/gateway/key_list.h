@@ -18,6 +18,9 @@
  * backup can neither learn a key, nor plant a key, nor extend the rights of a key.
  *
  * A gateway trusts its copy for KEY_LIST_LEASE_MS, and a command waits so long after its change.
+ *
+ * A later version may restrict a key with a new role or field. Such a key stays in the list, but
+ * opens nothing here.
  */
 
 #include "base/view.h"
@@ -52,6 +55,8 @@ json_t *key_list_parse(struct view text, struct report *);
 
 /* Read a key from its record.  False: the record is NULL, or is not the record of a key. */
 bool listed_key_read(struct listed_key *, const char *name, json_t *record);
+/* False: the record has a role or a field from a later version. */
+bool listed_key_is_known(const struct listed_key *);
 bool listed_key_has_ended(const struct listed_key *);
 void listed_key_secret(const struct listed_key *, const char *parent_secret,
     char secret[KEY_SECRET_DIGITS + 1]);

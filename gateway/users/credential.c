@@ -132,7 +132,8 @@ credential_take(struct request *request, struct view name)
 
     credential_drop(self);
     self->name = view_dup(name);
-    return listed_key_read(&self->key, self->name, copy_entry(self->name)) && matches_list(self)
+    return listed_key_read(&self->key, self->name, copy_entry(self->name)) &&
+            listed_key_is_known(&self->key) && matches_list(self)
         ? &self->key
         : NULL;
 }

@@ -197,3 +197,30 @@ def test_a_manifest_in_an_unknown_format_stays_untouched(site):
         await_down(site, "b1", "the manifest has format 9")
         assert site.stop() == 0
         backup_is_not_restored(site, "the manifest has format 9")
+
+
+ROOT_KEY = "a long and secret root key"
+GATEWAYS = ("--account", "knarr.gateway")
+
+
+def http_key_of(name, record):
+    """Derive the key of a record, as conf/gateway/key_list.h describes."""
+    text = f"knarr listed key 1\n{json.dumps(record, sort_keys=True, separators=(',', ':'))}\n{name}"
+    secret = hmac.new(ROOT_KEY.encode(), text.encode(), "sha256").hexdigest()[:40]
+    parts = record["account"], record["user"], f"{secret}:{name}"
+    return ".".join(base64.urlsafe_b64encode(part.encode()).decode().rstrip("=") for part in parts)
+
+
+def test_a_key_with_an_unknown_role_or_field_opens_nothing_and_stays(site):
+    gateway.serve(site, server={"root_api_key": ROOT_KEY})
+    usual = {"role": "user", "account": "default", "user": "ann", "end": 0, "salt": "1"}
+    records = {"usual": usual, "role": {**usual, "role": "list-only"}, "field": {**usual, "below": "photos"}}
+    site.knarr(*GATEWAYS, "write", "keys", "--content", json.dumps(records))
+    site.knarr("access", "add", "bob")
+    statuses = {name: gateway.dav(site, "PUT", name, b"x", **{"X-API-Key": http_key_of(name, record)}).status
+                for name, record in records.items()}
+    assert statuses == {"usual": 201, "role": 401, "field": 401}
+    states = {key["name"]: key["state"] for key in json.loads(site.knarr("access", "list", "--json"))}
+    assert states == {"usual": "active", "role": "unknown", "field": "unknown", "bob": "active"}
+    kept = json.loads(site.knarr(*GATEWAYS, "read", "keys"))
+    assert {name: kept[name] for name in records} == records
