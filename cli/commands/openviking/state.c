@@ -633,8 +633,14 @@ restore_entry(struct knarr *knarr, const char *path, const json_t *entry, struct
 {
     const char *target = json_string_value(json_object_get(entry, "link"));
 
-    if (!target && !is_directory(entry))
+    if (!target && json_is_array(json_object_get(entry, "pieces")))
         return restore_file(knarr, path, entry, report);
+    if (!target && !is_directory(entry)) {
+        report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "the snapshot of %.200s has an unknown format: use the version of knarr that wrote it",
+            path);
+        return false;
+    }
     return (target ? symlink(target, path) : mkdir(path, 0700)) == 0 ||
         fail(report, "create", path);
 }

@@ -20,6 +20,8 @@
  * (base/names/object.h). A workspace is saved only if it is *marked* by a directory .knarr-state,
  * so the empty index on a new disk never replaces the snapshot.
  *
+ * A restore ignores further fields, and refuses a snapshot with any other kind of entry.
+ *
  * A function that returns false has written the report. The workspace becomes the working
  * directory.
  */

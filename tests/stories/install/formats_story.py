@@ -224,3 +224,16 @@ def test_a_key_with_an_unknown_role_or_field_opens_nothing_and_stays(site):
     assert states == {"usual": "active", "role": "unknown", "field": "unknown", "bob": "active"}
     kept = json.loads(site.knarr(*GATEWAYS, "read", "keys"))
     assert {name: kept[name] for name in records} == records
+
+
+def test_a_snapshot_of_openviking_with_an_unknown_entry_is_not_restored(site):
+    with installed(site) as installation:
+        installation.init()
+        installation.await_snapshot()
+        index = content_of(installation.data + INDEX)
+        os.rmdir(installation.data + "/.knarr-state")  # the workspace now counts as lost
+        files = json.loads(installation.knarr("read", "s3://openviking-state/list"))
+        files[INDEX[1:]] = {"compressed": files[INDEX[1:]]["pieces"]}
+        installation.knarr("write", "s3://openviking-state/list", "--content", json.dumps(files))
+        has(installation.init(code=1), "has an unknown format", ADVICE)
+        assert content_of(installation.data + INDEX) == index
