@@ -13,6 +13,9 @@
  * request without a key names no account.  So the first account with a setting owns the name of the
  * bucket.
  *
+ * We ignore and keep unknown fields, and a policy that we cannot enforce grants nothing.  But any
+ * "acl" makes the bucket public, so another kind of ACL needs a field of its own.
+ *
  * A function that returns false has put an S3 error into the call, unless it says otherwise.
  */
 

@@ -226,6 +226,23 @@ def test_a_key_with_an_unknown_role_or_field_opens_nothing_and_stays(site):
     assert {name: kept[name] for name in records} == records
 
 
+def test_the_settings_of_a_bucket_keep_unknown_fields_and_an_unknown_policy_grants_nothing(site):
+    s3 = s3_api.serve(site)
+    s3.do("PUT", "/photos")
+    s3.do("PUT", "/photos/a", b"private")
+    s3.do("PUT", "/photos", s3_api.policy(), query={"policy": ""})
+    assert s3.send("GET", "/photos/a").status == 200
+    settings = json.loads(site.knarr(*GATEWAYS, "read", "s3://settings/photos"))
+    policy = json.loads(settings["policy"])
+    policy["Statement"][0]["Condition"] = {"Bool": {"aws:SecureTransport": "true"}}
+    settings.update(policy=json.dumps(policy), later="a new setting")
+    site.knarr(*GATEWAYS, "write", "s3://settings/photos", "--content", json.dumps(settings))
+    assert s3.send("GET", "/photos/a").status == 403
+    s3.do("DELETE", "/photos", query={"policy": ""})
+    del settings["policy"]
+    assert json.loads(site.knarr(*GATEWAYS, "read", "s3://settings/photos")) == settings
+
+
 def test_a_snapshot_of_openviking_with_an_unknown_entry_is_not_restored(site):
     with installed(site) as installation:
         installation.init()
