@@ -15,6 +15,9 @@
  * The *metadata lines*, whose names begin with "knarr.", tell the owner, the ACL and so on of a file
  * or directory in a watched folder. Only a watcher sets them, and only clients interpret them. They
  * belong to the row: a stored file gets only the *ordinary* lines, which are all the others.
+ *
+ * A new name needs no new format, but another syntax must raise those of the catalog and the
+ * marker.
  */
 
 #include "base/outcome.h"

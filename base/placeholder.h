@@ -25,7 +25,7 @@
  *
  * A file is a placeholder if and only if it has this length and this sentence. With a wrong checksum,
  * it is one whose size and hash are lost. The odd length lets a listing open hardly any other file.
- * knarr 1.1 finds a file that is too short, and takes it for damage.
+ * Another layout would be taken for damage, so it must raise the format in the place's marker.
  *
  * A file of the right size that is one large hole would need no such care in listings. But `cp` and
  * `rsync` turn it into zeros, and exFAT has no holes.

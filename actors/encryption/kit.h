@@ -10,6 +10,8 @@
  *
  * The root key is the one thing that the operator must keep elsewhere. The workspace remembers the
  * key whose copy `knarr drill --key` has tested.
+ *
+ * A recovery refuses a kit whose field `format` has another number.
  */
 #include "backends/backend.h"
 #include "base/content_hash.h"

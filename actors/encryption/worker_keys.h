@@ -12,6 +12,8 @@
  * only a running leader takes changes from its directory.
  *
  * Files without a key are neither collected nor removed.
+ *
+ * The copy has no number of its own, so another layout must raise the catalog's format.
  */
 #include "base/bytes.h"
 #include "conf/conf.h"

@@ -51,7 +51,8 @@
  *
  * If the log fails, we remove it after the next flush, and all changes wait for a flush for a
  * while. If it is unreadable when the place is opened, the place stays closed, because we have
- * acknowledged the changes in it.
+ * acknowledged the changes in it. That includes an unknown type of record, and another
+ * MANIFEST_FORMAT.
  */
 
 #include "backends/backend.h"

@@ -16,6 +16,8 @@
  *
  * A bucket charges for each segment, so we write one only for news. The end of a prior waits for
  * other news, and a repeated failure changes only the index.
+ *
+ * Each head begins with MANIFEST_FORMAT, and a segment with another number is refused.
  */
 #include "actors/catalog/catalog.h"
 #include "actors/manifest/item.h"

@@ -16,7 +16,8 @@
  *     NUMBER        the server has this write, or a later one
  *     NUMBERPATH    the write of this path did not come back
  *
- * Each entry ends with a NUL, and the last one about a stage counts.
+ * Each entry ends with a NUL, and the last one about a stage counts. Another layout must raise the
+ * catalog's format.
  *
  * Test: the_last_large_write_is_rescued_from_its_stage, in unreplicated_story.py.
  */

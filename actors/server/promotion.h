@@ -29,6 +29,8 @@
  * `promoted` in the backup's marker, and the command changes ov.conf after the marker. That backup
  * may turn out to be too small, or may die. So until its marker has the new role, a recovery or the
  * promotion of another backup may replace the record.
+ *
+ * A reader ignores further lines of the record. Any other change must raise the catalog's format.
  */
 
 #include "actors/server/places/workspace.h"

@@ -16,6 +16,8 @@
  * A change removes the old attribute file, then changes the file, then writes the new attribute
  * file. So after a crash or an error, a file has its own attributes or none. The change has not
  * ended then, and the backup gets the file again.
+ *
+ * Another layout of the attribute file must raise the format in the place's marker.
  */
 
 #include "backends/local/local_internal.h"

@@ -20,6 +20,8 @@
  * The bytes and the claim are durable before the stub gets its path. So the only state in memory is
  * the list of the assemblies in progress, and a crash needs no replay. But no log can bring the
  * bytes back, so the caller must never repeat an earlier removal of the directory.
+ *
+ * Another layout must raise the format in the place's marker.
  */
 #include "backends/local/local_internal.h"
 

@@ -46,8 +46,9 @@
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
  *
- * A place in memory has only the id. A reader ignores unknown lines, but never touches a place in
- * a format that it does not know.
+ * A place in memory has only the id. A reader never touches a place in a format that it does not
+ * know. It ignores unknown lines, and drops them with its next write, so a new line that must
+ * survive needs a new format.
  */
 
 #include "backends/backend.h"

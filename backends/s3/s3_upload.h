@@ -10,6 +10,8 @@
  *
  * A *job* sends one request at a time, and holds the report of a failure (s3_job.h). A *tag* is an
  * ETag, and an `id` is the name that the service has given to an upload.
+ *
+ * Another layout of the record must raise the format in the place's marker.
  */
 
 #include "backends/s3/s3_internal.h"

@@ -14,6 +14,9 @@
  *
  * Every file has a random key and random nonces, except after encryptor_new_repeatable(). The key
  * of the file's account wraps the file key (base/crypto/keys.h).
+ *
+ * The fifth byte names the layout. A read refuses an unknown one, but damage can change that byte,
+ * too, so a new layout must also raise the format in the place's marker.
  */
 
 #include "base/bytes.h"

@@ -12,6 +12,8 @@
  *
  * The root keys are in a separate page without core dumps, and without swap where the system allows
  * that. All threads may share a struct keys.
+ *
+ * A key file has only lines of 64 hexadecimal digits, and a file with anything else is refused.
  */
 
 #include "base/outcome.h"

@@ -17,6 +17,9 @@
  *
  * A later change writes the two usual values. SUMS_XATTR overrules the packed checksum, even if
  * SUMS_XATTR is empty.
+ *
+ * A value of another format is not expanded, so a new format or code must raise the format in the
+ * place's marker, too.
  */
 
 #include "base/view.h"

@@ -26,6 +26,9 @@
  * is limited, too. A file of more than 25 GiB has no record.
  *
  * A small file may have its record inside of its attributes: base/sums/packed.h.
+ *
+ * A record of another format counts as absent, so a new one must raise the format in the place's
+ * marker, too.
  */
 
 #include "base/sums/packed.h"

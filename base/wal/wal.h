@@ -14,6 +14,8 @@
  *
  * The top of base/wal/wal.c describes the layout, the rules for valid records, and the replay
  * after a crash at each step.
+ *
+ * Each segment's header has the number of its format, and wal_open refuses any other number.
  */
 
 #include "base/outcome.h"

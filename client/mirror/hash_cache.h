@@ -9,6 +9,8 @@
  * the file does (local_stamp() in local.h).  The entry is a 64-bit digest of both, and needs no
  * clock of the server.  Each local tree has a file in the user's cache directory, with the sorted
  * entries of the last run.  A lost or damaged file costs only time.
+ *
+ * The file needs no format number, because the entries of another version match no file.
  */
 
 #include "base/bytes.h"

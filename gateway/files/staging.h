@@ -15,6 +15,8 @@
  * the work.  The target is then the old tree or the complete new tree.
  *
  * In a cluster, the next gateway may run on another node.  So the server stores the intent, too.
+ *
+ * An intent has no number of its own, so another layout must raise the catalog's format.
  */
 
 #include "gateway/request/request.h"

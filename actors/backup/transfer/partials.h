@@ -8,6 +8,8 @@
  * The name does not depend on the version. So a path that changes often still has only one partial
  * file, and the transfer of a file that has grown can continue. A partial file never counts as a
  * copy: no manifest lists it, and its loss costs only time.
+ *
+ * Another layout must raise the format in the place's marker.
  */
 #include "backends/backend.h"
 

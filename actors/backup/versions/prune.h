@@ -17,6 +17,8 @@
  *
  * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
  * recorded what it has removed.
+ *
+ * Another layout of these files must raise the format in the place's marker.
  */
 #include "actors/manifest/prune_scope.h"
 

@@ -8,6 +8,8 @@
  *                contains the pid
  *     reserve.N  see base/system/reserve.h
  *     journal/   catalog.db   knarr.sock
+ *
+ * The catalog's format also stands for every file here that has no number of its own.
  */
 
 #include "base/names/path.h"

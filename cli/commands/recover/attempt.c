@@ -10,6 +10,8 @@
  * So a record lies beside ov.conf until a recovery succeeds. It has the options of the attempt, and
  * a hash for each file that it has created. A file that the operator has edited is hers, and so are
  * all files once she has started the server.
+ *
+ * The record is a JSON object, in which we ignore and keep the fields that we do not know.
  */
 #include "cli/commands/recover/recover_internal.h"
 

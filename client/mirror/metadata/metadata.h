@@ -28,6 +28,9 @@
  *         says nothing about an entry, and its owner is *unknown*.
  *     M4  A row can be forged. So no lines parse to a file that is set-user-id or set-group-id, or to
  *         an attribute outside user.*.
+ *
+ * A restore ignores unknown lines. One that it must not ignore needs new formats of the catalog and
+ * the manifest.
  */
 
 #include "client/knarr.h"

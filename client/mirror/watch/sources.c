@@ -8,6 +8,8 @@
  *
  * A pool such as mergerfs hides its disks, so no identity changes when one of them drops out.
  * absences.c deals with that, and the baseline only carries its hold across a restart.
+ *
+ * The baseline lies in the catalog, so a new kind of line must raise the catalog's format.
  */
 
 #include "base/memory.h"
@@ -23,7 +25,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define POOL_LOSS "." /* a line of the baseline. It is no legal path, so knarr 1.1 ignores it */
+#define POOL_LOSS "." /* a line of the baseline. No source has this path */
 
 struct source {
     UT_hash_handle hh;

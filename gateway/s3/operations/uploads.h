@@ -14,6 +14,8 @@
  *
  * The finished object has two more attributes.  `upload` is the ID, so a repeated request succeeds
  * again.  `parts` has the sizes as COUNT*BYTES: "3*5242880 1*17".
+ *
+ * Another layout must raise the format in the primary's marker.
  */
 
 #include "base/names/object.h"
