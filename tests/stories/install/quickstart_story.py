@@ -47,7 +47,7 @@ def test_quickstart_installs_what_debian_lacks(build, release):
     check_host()
     has(run_quickstart(bare_root(os.path.join(build, "bare-" + release), release), INSIDE),
         "will be installed", "clang-22", "pip installs CMake", "is ready", "$ curl", "sudo knarr folder add",
-        "The package needs libargon2", "memcached is disabled")
+        "libczmq4 (>=", "memcached is disabled")
 
 
 def test_quickstart_works_without_apt(build):
