@@ -34,8 +34,11 @@ packages_test="
     python3-zmq python3-msgpack python3-fsspec python3-pip python3-setuptools python3-wheel
 "
 
+# Debian packages the runtime of Clang's sanitizers and of libFuzzer separately.  llvm-22 names the lines of a report.
+packages_sanitizers="libclang-rt-22-dev llvm-22"
+
 # cmake/tsan-libraries.sh builds libzmq and czmq from Debian's sources.
-packages_tsan="g++ dpkg-dev libsodium-dev"
+packages_tsan="$packages_sanitizers g++ dpkg-dev libsodium-dev"
 
 # packaging/release: the static programs, and the Python client's wheel.
 packages_static_tools="make autoconf automake libtool bison libtasn1-bin git xz-utils python3-pytest"
