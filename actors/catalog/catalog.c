@@ -15,11 +15,13 @@
  * fails with the first report. Reopening returns to the last checkpoint, and the journal redoes the
  * rest.
  *
- * A file with another format is refused (catalog_check.c).
+ * A file of an earlier format is migrated when it is opened, and one of a later format is refused
+ * (formats.h).
  */
 
 #include "actors/catalog/catalog_internal.h"
 
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
@@ -29,6 +31,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -52,65 +55,6 @@ static const char settings[] = "PRAGMA locking_mode = EXCLUSIVE;"
                                "PRAGMA cell_size_check = ON;"
                                "PRAGMA secure_delete = ON;"
                                "PRAGMA trusted_schema = OFF;";
-
-static const char common_schema[] =
-    "CREATE TABLE number (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;";
-
-static const char index_schema[] =
-    "CREATE TABLE item (path BLOB PRIMARY KEY, content INTEGER, seq INTEGER, wanted INTEGER,"
-    " due INTEGER, position INTEGER, cause INTEGER, packed BLOB, lack INTEGER,"
-    " origin BLOB, arrival INTEGER, version INTEGER, chain INTEGER, review INTEGER,"
-    " content_id INTEGER) WITHOUT ROWID;"
-    /* The content of versions, and its sum for each path. The empty path has the total. */
-    "CREATE TABLE version_file (path BLOB PRIMARY KEY, origin BLOB, bytes INTEGER) WITHOUT ROWID;"
-    "CREATE TABLE version_sum (origin BLOB PRIMARY KEY, bytes INTEGER) WITHOUT ROWID;"
-    "CREATE INDEX version_largest ON version_sum (bytes DESC, origin);"
-    "CREATE TRIGGER version_added AFTER INSERT ON version_file WHEN new.bytes > 0 BEGIN"
-    " INSERT INTO version_sum VALUES (x'', new.bytes), (new.origin, new.bytes)"
-    " ON CONFLICT (origin) DO UPDATE SET bytes = bytes + new.bytes; END;"
-    "CREATE TRIGGER version_removed AFTER DELETE ON version_file BEGIN"
-    " UPDATE version_sum SET bytes = bytes - old.bytes WHERE origin IN (x'', old.origin);"
-    " DELETE FROM version_sum WHERE bytes = 0; END;"
-    "CREATE INDEX item_redirected ON item (content_id) WHERE content_id <> 0;"
-    "CREATE INDEX item_origin ON item (origin, arrival) WHERE origin IS NOT NULL;"
-    "CREATE INDEX item_version ON item (version, arrival) WHERE version <> 0;"
-    "CREATE INDEX item_chain ON item (chain, arrival) WHERE chain <> 0;"
-    "CREATE INDEX item_review ON item (review) WHERE review > 0;"
-    "CREATE INDEX item_content ON item (content, seq) WHERE content <> 0;"
-    "CREATE INDEX item_failed ON item (path) WHERE due > 0;"
-    "CREATE INDEX item_due ON item (due, position) WHERE due > 0;"
-    "CREATE INDEX item_lack ON item (lack) WHERE lack > 0;"
-    "CREATE INDEX item_wanted ON item (wanted) WHERE due > 0;";
-
-static const char schema[] =
-    "CREATE TABLE bytes (name TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;"
-    "CREATE TABLE backup (id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL,"
-    " place_id TEXT NOT NULL, retired INTEGER NOT NULL);"
-    "CREATE UNIQUE INDEX backup_name ON backup (name) WHERE NOT retired;"
-    "CREATE TABLE file (path BLOB PRIMARY KEY, seq INTEGER NOT NULL, changed_ns INTEGER NOT NULL,"
-    " kind INTEGER NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
-    " mode INTEGER NOT NULL, is_uncertain INTEGER NOT NULL, hash BLOB, attributes BLOB,"
-    " position INTEGER NOT NULL, is_append INTEGER NOT NULL, previous_seq INTEGER,"
-    " etag INTEGER, checked_s INTEGER) WITHOUT ROWID;"
-    "CREATE INDEX file_positions ON file (position, seq, kind, size, mtime_ns);"
-    "CREATE INDEX file_tombstones ON file (position) WHERE " IS_TOMBSTONE ";"
-    "CREATE INDEX file_incomplete ON file (path) WHERE " IS_INCOMPLETE ";"
-    "CREATE TABLE renamed (seq INTEGER PRIMARY KEY, source BLOB NOT NULL, target BLOB NOT NULL,"
-    " position INTEGER NOT NULL);"
-    "CREATE INDEX renamed_by_source ON renamed (source);"
-    "CREATE INDEX renamed_by_target ON renamed (target);"
-    "CREATE TABLE failed (path BLOB NOT NULL, backup INTEGER NOT NULL, session, position, size,"
-    " since_ns, since_seq, failures, is_quarantined, is_refused, cause, reason,"
-    " PRIMARY KEY (path, backup)) WITHOUT ROWID;"
-    "CREATE TABLE finding (place INTEGER NOT NULL, path BLOB NOT NULL, kind, size, since_ns, scan,"
-    "    PRIMARY KEY (place, path)) WITHOUT ROWID;"
-    "CREATE TABLE scan (place INTEGER PRIMARY KEY, path BLOB NOT NULL, since_s, has_ended);"
-    "CREATE TABLE redirected (path BLOB PRIMARY KEY, content_id INTEGER NOT NULL,"
-    " holders BLOB NOT NULL, size INTEGER NOT NULL, mtime_ns INTEGER NOT NULL,"
-    " mode INTEGER NOT NULL, is_released INTEGER NOT NULL, is_open INTEGER NOT NULL,"
-    " is_moved INTEGER NOT NULL) WITHOUT ROWID;"
-    "CREATE INDEX redirected_by_content ON redirected (content_id);"
-    "CREATE INDEX redirected_open ON redirected (content_id) WHERE is_open;";
 
 /* ---- failures ----------------------------------------------------------------- */
 
@@ -431,30 +375,59 @@ execute(struct catalog *self, const char *sql, struct report *report)
     return error == SQLITE_OK ? DONE : describe(self, error, report);
 }
 
-static enum outcome
-create(struct catalog *self, struct report *report)
+static const struct formats *
+formats_of(const struct catalog *self)
 {
-    char *sql = memory_print("BEGIN IMMEDIATE; PRAGMA application_id = %d;"
-                             "PRAGMA user_version = %d; %s %s COMMIT;",
-        CATALOG_APPLICATION_ID, CATALOG_FORMAT, common_schema,
-        self->is_index ? index_schema : schema);
-    enum outcome outcome = execute(self, sql, report);
+    return self->is_index ? &index_formats : &catalog_formats;
+}
 
-    free(sql);
+/* Read the file's format, and refuse one that we do not know. */
+static enum outcome
+identify(struct catalog *self, struct database_header *header, struct report *report)
+{
+    const int error = formats_read_header(self->db, header);
+
+    return error == SQLITE_OK ? formats_check(formats_of(self), header, self->file, report)
+                              : describe(self, error, report);
+}
+
+/* Bring the file to our format. An empty file becomes a catalog. */
+static enum outcome
+migrate(struct catalog *self, struct report *report)
+{
+    const unsigned newest = formats_of(self)->newest;
+    const uint64_t began_ms = clock_ms();
+    struct database_header header;
+    enum outcome outcome = identify(self, &header, report);
+    int error;
+
+    if (outcome != DONE || header.format == newest)
+        return outcome;
+    error = formats_begin_migration(formats_of(self), self->db, header.format);
+    outcome = error == SQLITE_OK ? execute(self, "COMMIT", report) : describe(self, error, report);
+    if (header.format > 0 && outcome == DONE)
+        LOG(INFO, "format_migrated", "file=%s from=%u to=%u ms=%" PRIu64, log_quote(self->file),
+            header.format, newest, clock_ms() - began_ms);
+    if (header.format > 0 && outcome != DONE && report->cause == CAUSE_NO_SPACE)
+        report_set(report, outcome, CAUSE_NO_SPACE,
+            "%s has no space for its migration to format %u, and is unchanged. Free %" PRIu64
+            " MiB on its disk, and start again",
+            self->file, newest, (catalog_size_bytes(self) + RESERVE_BYTES + SPARE_BYTES) >> 20);
     return outcome;
 }
 
-/* Check the program and the format of the file. An empty file becomes a catalog. */
+/* Let a reader see the file in our format. The changed pages stay in memory. */
 static enum outcome
-identify(struct catalog *self, struct report *report)
+migrate_in_memory(struct catalog *self, unsigned format, struct report *report)
 {
-    struct catalog_header header;
-    const int error = catalog_header_read(self->db, &header);
+    int error;
 
-    if (error != SQLITE_OK)
-        return describe(self, error, report);
-    return header.is_empty ? create(self, report)
-                           : catalog_header_check(&header, self->file, report);
+    sqlite3_close(self->db);
+    error = catalog_open_for_trial(self->file, &self->db);
+    if (error == SQLITE_OK)
+        error = formats_begin_migration(formats_of(self), self->db, format);
+    return error == SQLITE_OK ? execute(self, "PRAGMA query_only = ON", report)
+                              : describe(self, error, report);
 }
 
 static enum outcome
@@ -536,9 +509,9 @@ open_all(struct catalog *self, struct report *report)
     if (outcome == DONE && self->is_index)
         outcome = execute(self, "PRAGMA synchronous = NORMAL;", report);
     if (outcome == DONE)
-        outcome = identify(self, report);
-    if (outcome == DONE)
         sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
+    if (outcome == DONE)
+        outcome = migrate(self, report);
     if (outcome == DONE)
         outcome = prepare(self, report);
     if (outcome == DONE)
@@ -590,18 +563,17 @@ enum outcome
 catalog_open_read_only(struct catalog **catalog, const char *directory, struct report *report)
 {
     struct catalog *self = catalog_new(directory, false);
-    struct catalog_header header = { .is_empty = true };
-    int error = catalog_open_unchanged(self->file, &self->db);
-    enum outcome outcome;
+    struct database_header header = { .format = 0 };
+    const int error = catalog_open_unchanged(self->file, &self->db);
+    enum outcome outcome =
+        error == SQLITE_OK ? identify(self, &header, report) : describe(self, error, report);
 
     self->is_read_only = self->may_have_redirected = true;
-    if (error == SQLITE_OK)
-        error = catalog_header_read(self->db, &header);
-    outcome = error == SQLITE_OK ? catalog_header_check(&header, self->file, report)
-                                 : describe(self, error, report);
-    if (outcome == DONE && !header.is_empty)
+    if (outcome == DONE && header.format > 0 && header.format < catalog_formats.newest)
+        outcome = migrate_in_memory(self, header.format, report);
+    if (outcome == DONE && header.format > 0)
         outcome = prepare(self, report);
-    if (outcome == DONE && !header.is_empty)
+    if (outcome == DONE && header.format > 0)
         self->checkpoint_seq = catalog_number(self, CHECKPOINT);
     else
         catalog_close(&self);

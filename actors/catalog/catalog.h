@@ -130,10 +130,11 @@ struct catalog_redirected {
     bool is_moved;    /* the content is to leave the holders that are no targets */
 };
 
-/* Open or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
+/* Open, migrate or create; `directory` is {workspace}/.knarr. DAMAGED: SQLite found corruption. */
 enum outcome catalog_open(struct catalog **, const char *directory, struct report *);
 /*
- * Open an existing catalog for its numbers, and change no byte. An empty file gives DONE and NULL.
+ * Open an existing catalog of any known format for reading, and change no byte. An empty file gives
+ * DONE and NULL.
  */
 enum outcome catalog_open_read_only(struct catalog **, const char *directory, struct report *);
 /* Open a backup's index, without syncs. Directory NULL: in memory; "": a temporary file. */
@@ -153,7 +154,7 @@ void catalog_close(struct catalog **); /* rolls back to the last commit */
 enum outcome catalog_check(const char *directory, bool *exists,
     void (*each)(void *context, const struct catalog_backup *), void *context, struct report *);
 /*
- * Refuse a file in another format or of another program, with the cause CONFIG. Changes nothing. A file that
+ * Refuse a file in a later format or of another program, with the cause CONFIG. Changes nothing. A file that
  * cannot be read passes: catalog_open() reports the reason.
  */
 enum outcome catalog_check_format(const char *directory, struct report *);

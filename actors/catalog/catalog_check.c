@@ -40,24 +40,43 @@ size_of(const char *file)
     return disk->statat(AT_FDCWD, file, &found) == 0 ? found.st_size : -1;
 }
 
+static int
+open_uri(const char *file, const char *parameters, int flags, sqlite3 **db)
+{
+    char *uri = file_uri(file, parameters);
+    const int error =
+        sqlite3_open_v2(uri, db, SQLITE_OPEN_URI | SQLITE_OPEN_EXRESCODE | flags, NULL);
+
+    free(uri);
+    return error;
+}
+
+/* Without a spill, SQLite writes the pages of a transaction only at its commit. */
+int
+catalog_open_for_trial(const char *file, sqlite3 **db)
+{
+    int error = open_uri(file, "", SQLITE_OPEN_READWRITE, db);
+
+    if (error == SQLITE_OK)
+        error = sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    if (error == SQLITE_OK)
+        error = sqlite3_exec(*db,
+            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY",
+            NULL, NULL, NULL);
+    return error;
+}
+
 int
 catalog_open_unchanged(const char *file, sqlite3 **db)
 {
     char *companion = memory_print("%s-wal", file);
     const bool is_clean = size_of(companion) <= 0;
-    char *uri = file_uri(file, is_clean ? "?immutable=1" : "");
-    const int flags = SQLITE_OPEN_URI | SQLITE_OPEN_EXRESCODE |
-        (is_clean ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE);
-    int error = sqlite3_open_v2(uri, db, flags, NULL);
+    const int error = is_clean ? open_uri(file, "?immutable=1", SQLITE_OPEN_READONLY, db)
+                               : catalog_open_for_trial(file, db);
 
-    if (error == SQLITE_OK && !is_clean)
-        error = sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-    if (error == SQLITE_OK && !is_clean)
-        error = sqlite3_exec(*db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA query_only = ON", NULL,
-            NULL, NULL);
     free(companion);
-    free(uri);
-    return error;
+    return error == SQLITE_OK ? sqlite3_exec(*db, "PRAGMA query_only = ON", NULL, NULL, NULL)
+                              : error;
 }
 
 static enum outcome
@@ -77,50 +96,17 @@ failed(const char *file, sqlite3 *db, struct report *report)
         "%.200s cannot be read: %.200s", file, sqlite3_errmsg(db));
 }
 
-int
-catalog_header_read(sqlite3 *db, struct catalog_header *header)
-{
-    static const char sql[] = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema), *"
-                              " FROM pragma_application_id, pragma_user_version";
-    sqlite3_stmt *statement;
-    const int error = sqlite3_prepare_v2(db, sql, -1, &statement, NULL);
-
-    *header = (struct catalog_header){ .is_empty = false };
-    if (error != SQLITE_OK)
-        return error;
-    if (sqlite3_step(statement) == SQLITE_ROW)
-        *header = (struct catalog_header){ sqlite3_column_int(statement, 0) != 0,
-            sqlite3_column_int(statement, 1), sqlite3_column_int(statement, 2) };
-    return sqlite3_finalize(statement);
-}
-
-enum outcome
-catalog_header_check(const struct catalog_header *header, const char *file, struct report *report)
-{
-    if (header->is_empty)
-        return DONE;
-    if (header->application != CATALOG_APPLICATION_ID)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s is some other program's database, not a catalog", file);
-    if (header->format != CATALOG_FORMAT)
-        return report_set(report, REFUSED, CAUSE_CONFIG,
-            "%s has format %d, and this program knows format %d: use the version of knarr that "
-            "wrote the file",
-            file, header->format, CATALOG_FORMAT);
-    return DONE;
-}
-
 enum outcome
 catalog_check_format(const char *directory, struct report *report)
 {
     char *file = memory_print("%s/catalog.db", directory);
-    struct catalog_header header;
+    struct database_header header;
     sqlite3 *db = NULL;
     enum outcome outcome = DONE;
 
     if (size_of(file) > 0 && catalog_open_unchanged(file, &db) == SQLITE_OK &&
-        catalog_header_read(db, &header) == SQLITE_OK)
-        outcome = catalog_header_check(&header, file, report);
+        formats_read_header(db, &header) == SQLITE_OK)
+        outcome = formats_check(&catalog_formats, &header, file, report);
     sqlite3_close(db);
     free(file);
     return outcome;

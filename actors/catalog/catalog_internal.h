@@ -9,14 +9,16 @@
  * signed integers and come back unchanged.
  */
 
+#define SQLITE_ENABLE_PREUPDATE_HOOK
+
 #include "actors/catalog/catalog.h"
 
+#include "actors/catalog/formats.h"
 #include "actors/encryption/secrets.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/thread.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <sqlite3.h>
 #define uthash_malloc(bytes) memory_new(bytes)
 #include <assert.h>
@@ -26,18 +28,15 @@
 static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tombstone");
 #define IS_TOMBSTONE "kind = 2"
 #define IS_INCOMPLETE "(is_uncertain OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
-/* The bits of the column is_append, which has its name from a time when it had only one. */
-enum { FLAG_APPEND = 1, FLAG_PLACEHOLDER = 2 };
-#define PLACEHOLDER_BIT "(is_append & 2)"
 #define MAY_EXIST "(kind <> 2 OR is_uncertain)"
 #define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_uncertain)"
 #define SHOWN                                                                             \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
-    "attributes, " PLACEHOLDER_BIT
-/* The index of the positions has all of this but the bit, which only a large file can have. */
+    "attributes, is_placeholder"
+/* The index of the positions has all of this but the flag, which only a large file can have. */
 #define BRIEF                                                                       \
     "SELECT path, position, seq, kind, size, mtime_ns, CASE WHEN size > 65536 THEN" \
-    " (SELECT " PLACEHOLDER_BIT " FROM file whole WHERE whole.path = file.path) END FROM file"
+    " (SELECT is_placeholder FROM file whole WHERE whole.path = file.path) END FROM file"
 static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
 #define IS_RELEASED "EXISTS (SELECT 1 FROM redirected r WHERE r.path = file.path AND is_released)"
 #define IN_BATCH " WHERE path > ?1 AND path <= ?2"
@@ -79,10 +78,9 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")            \
     STATEMENT(FILE_PUT,                                                                            \
         "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"   \
-        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1), NULL, NULL)")       \
+        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1), NULL, NULL, ?13)")  \
     STATEMENT(FILE_NOTE_ETAG, "UPDATE file SET etag = ?2, checked_s = ?3 WHERE path = ?1")         \
-    STATEMENT(FILE_FORGET_PLACEHOLDERS,                                                            \
-        "UPDATE file SET is_append = is_append - " PLACEHOLDER_BIT " WHERE " PLACEHOLDER_BIT)      \
+    STATEMENT(FILE_FORGET_PLACEHOLDERS, "UPDATE file SET is_placeholder = 0 WHERE is_placeholder") \
     STATEMENT(FILE_NOTE_PREVIOUS,                                                                  \
         "UPDATE file SET previous_seq = ?2 WHERE path = ?1"                                        \
         " AND (ifnull(previous_seq, 0) = 0 OR previous_seq < ?2)")                                 \
@@ -110,18 +108,19 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
         " (SELECT path FROM file WHERE path > ?1 AND path < ?2 ORDER BY path LIMIT 256)")          \
     STATEMENT(BATCH_COPY,                                                                          \
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
-        " is_uncertain, hash, attributes, step(1), " PLACEHOLDER_BIT ","                           \
+        " is_uncertain, hash, attributes, step(1), 0,"                                             \
         " (SELECT iif(seq = ?3, previous_seq, seq) FROM file AS target"                            \
-        " WHERE target.path = " MOVED_PATH "), NULL, NULL FROM file" IN_BATCH                      \
+        " WHERE target.path = " MOVED_PATH "), NULL, NULL, is_placeholder FROM file" IN_BATCH      \
         " AND " MAY_BE_SHOWN)                                                                      \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_uncertain = 0, hash = NULL, attributes = NULL, is_append = 0,"              \
-        " previous_seq = seq, position = step(-1)" IN_BATCH " AND " MAY_BE_SHOWN)                  \
+        " is_placeholder = 0, previous_seq = seq, position = step(-1)" IN_BATCH                    \
+        " AND " MAY_BE_SHOWN)                                                                      \
     STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_uncertain = 1" IN_BATCH)                        \
     STATEMENT(BATCH_UNCERTAIN_MOVED,                                                               \
         "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0,"  \
-        " NULL, NULL FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")            \
+        " NULL, NULL, 0 FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")         \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
     STATEMENT(SECRETS_REKEY, "UPDATE bytes SET value = rekey(value) WHERE name GLOB 'secret:*'")   \
@@ -254,17 +253,10 @@ struct finding_sum {
     UT_hash_handle hh;
 };
 
-enum { CATALOG_APPLICATION_ID = 0x6b6e7272 /* "knrr" */, CATALOG_FORMAT = 1 };
-
-/* The program and the format of a database. */
-struct catalog_header {
-    bool is_empty;
-    int application, format;
-};
-
-int catalog_open_unchanged(const char *file, sqlite3 **); /* changes no byte; see catalog_check.c */
-int catalog_header_read(sqlite3 *, struct catalog_header *); /* returns SQLite's result code */
-enum outcome catalog_header_check(const struct catalog_header *, const char *file, struct report *);
+/* catalog_check.c: open a database for queries that change no byte. Returns SQLite's result code. */
+int catalog_open_unchanged(const char *file, sqlite3 **);
+/* The same, but the connection may also make changes, which it must never commit. */
+int catalog_open_for_trial(const char *file, sqlite3 **);
 
 enum { DUE_VERSION_SLOTS = 256 };
 

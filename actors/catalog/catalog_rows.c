@@ -193,10 +193,10 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .is_uncertain = catalog_column_number(statement, 7),
         .attributes = attributes_view(&self->attributes),
         .position = catalog_column_number(statement, 10),
-        .is_append = catalog_column_number(statement, 11) & FLAG_APPEND,
-        .is_placeholder = catalog_column_number(statement, 11) & FLAG_PLACEHOLDER,
+        .is_append = catalog_column_number(statement, 11),
         .previous_seq = catalog_column_number(statement, 12),
         .object = { catalog_column_number(statement, 13), catalog_column_number(statement, 14) },
+        .is_placeholder = catalog_column_number(statement, 15),
     };
     content_hash_from(row->hash, attributes_view(&hash));
 }
@@ -227,8 +227,8 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     bind_secret(self, statement, 9, content_hash_view(row->hash), &hash);
     bind_secret(self, statement, 10, row->attributes, &attributes);
     catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
-    catalog_bind_number(statement, 12,
-        (row->is_append ? FLAG_APPEND : 0) | (row->is_placeholder ? FLAG_PLACEHOLDER : 0));
+    catalog_bind_number(statement, 12, row->is_append);
+    catalog_bind_number(statement, 13, row->is_placeholder);
     catalog_run_or_break(self, statement);
 }
 
