@@ -109,15 +109,31 @@ write_nodes(struct servers *self)
     free(path);
 }
 
-/* Without a marker, the directory may be the mount point of an absent disk. */
+/*
+ * Without a marker, the directory may be the mount point of an absent disk. With one of a later
+ * format, it must stay as it is.
+ */
+static bool
+may_write(const char *place)
+{
+    char *path = memory_print("%s" PLACE_MARKER, place);
+    char *text = disk_read_file(path, MARKER_TEXT_BYTES, nullptr);
+    struct marker marker;
+    struct report ignored;
+    bool is_known;
+
+    marker_parse(&marker, view_of(text ? text : ""));
+    is_known = text && marker_check_format(&marker, place, &ignored) == DONE;
+    free(text);
+    free(path);
+    return is_known;
+}
+
 void
 servers_save(struct servers *self)
 {
-    char *marker = self->is_unsaved ? memory_print("%s" PLACE_MARKER, self->place) : NULL;
-
-    if (marker && access(marker, F_OK) == 0)
+    if (self->is_unsaved && may_write(self->place))
         write_nodes(self);
-    free(marker);
 }
 
 /* ---- a list from the server ---------------------------------------------------------------- */

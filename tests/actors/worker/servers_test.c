@@ -118,6 +118,19 @@ the_list_waits_for_the_disk(void)
 }
 
 static void
+a_place_of_a_later_format_gets_no_list(void)
+{
+    static const char later[] = "id\nformat 1000\n";
+
+    begin();
+    check(disk_replace_file(marker, later, strlen(later)));
+    servers_learn(&servers, view_of("a:1"));
+    servers_save(&servers);
+    check(access(stored, F_OK) != 0);
+    end();
+}
+
+static void
 a_hostile_list_changes_nothing(void)
 {
     static const char *const lists[] = {
@@ -149,6 +162,7 @@ static const struct test tests[] = {
     { "another server in the configuration ends the list",
         another_server_in_the_configuration_ends_the_list },
     { "the list waits for the disk", the_list_waits_for_the_disk },
+    { "a place of a later format gets no list", a_place_of_a_later_format_gets_no_list },
     { "a hostile list changes nothing", a_hostile_list_changes_nothing },
 };
 
