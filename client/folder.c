@@ -89,7 +89,7 @@ folders_ask(struct knarr *knarr, const char *uri, enum folder_order order, struc
     struct knarr_result *result)
 {
     return ask(knarr,
-        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order, 0 } },
+        (struct message){ .tag = FOLDERS, .folders = { 0, view_of(uri ? uri : ""), order } },
         folders, result);
 }
 
@@ -123,11 +123,10 @@ folder_leaves_out(const struct folder *self, const char *below)
 }
 
 void
-folder_become_watcher(struct knarr *knarr)
+folder_become_watcher(void)
 {
-    knarr->is_watcher = true;
-    knarr->machine = folder_this_machine();
-    session_close(knarr); /* the next request greets again */
+    session_program.is_watcher = true;
+    session_program.machine = folder_this_machine();
 }
 
 enum knarr_outcome

@@ -57,8 +57,8 @@ char *folder_local_path(const struct folder *, const char *top, const char *path
 /* Return true if a path below the top lies in a mount or a snapshot that the watcher leaves out. */
 bool folder_leaves_out(const struct folder *, const char *below);
 
-/* From now on, the connection may change the copies of watched folders. */
-void folder_become_watcher(struct knarr *);
+/* Let the connections that this process opens from now on change the copies of watched folders. */
+void folder_become_watcher(void);
 /*
  * Send a watcher's report. The server's answer, a single folder, replaces the content of the list.
  */

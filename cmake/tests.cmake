@@ -13,7 +13,7 @@ endif()
 
 # These tests read files of the source tree, and a compiler cache may shorten __FILE__.
 set_source_files_properties(tests/conf/support/parsed.c tests/transport/message_test.c
-  tests/transport/revision_test.c tests/gateway/s3/s3_request_test.c
+  tests/gateway/s3/s3_request_test.c
   PROPERTIES COMPILE_DEFINITIONS TESTS_DIRECTORY="${CMAKE_SOURCE_DIR}/tests")
 
 if(KNARR_SANITIZE MATCHES thread)

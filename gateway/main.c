@@ -14,6 +14,7 @@
 #include "base/memory.h"
 #include "base/system/heap.h"
 #include "base/system/program.h"
+#include "client/session.h"
 #include "conf/service.h"
 #include "gateway/core/upload.h"
 #include "gateway/gateway.h"
@@ -239,6 +240,7 @@ main(int argc, char **argv)
     };
     poptContext words = poptGetContext(NULL, argc, (const char **) argv, table, 0);
 
+    session_program.is_own = true;
     got = poptGetNextOpt(words);
     fault_install();
     if (got < -1) {

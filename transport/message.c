@@ -243,13 +243,14 @@ message_pack(const struct message *message, void *into, size_t size)
 }
 
 /*
- * Return true if unknown fields may follow. A different version of a protocol or format may have
- * more fields, and must get a refusal.
+ * Return true if unknown fields may follow, which we then ignore. A client outlives upgrades of its
+ * server. And another version of a protocol or format must get a refusal, whatever fields it has.
  */
 static bool
 may_have_more(enum message_tag tag)
 {
-    return tag == GREET || tag == HELLO || tag == ADMIT || tag == SEGMENT;
+    return tag == GREET || tag == HELLO || tag == ADMIT || tag == SEGMENT ||
+        message_is_for(tag, "CLIENT");
 }
 
 /* Find the tag for a name and a number of fields, or MESSAGE_TAGS. */

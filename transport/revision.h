@@ -2,25 +2,26 @@
 #define TRANSPORT_REVISION_H
 
 /*
- * revision - keeps the fields that a client does not know out of its answers.
+ * revision - the number that knarr's own programs must share: the command, watchers, gateways,
+ * workers and the nodes of a cluster. They send it in their GREET or HELLO, and get the server's in
+ * the WELCOME or ADMIT. Both sides refuse another number before they have changed anything, so
+ * nothing else in the code asks which version its peer is.
  *
- * A client takes a message with an unknown field for malformed. So its first message, GREET, says
- * which revision of the protocol it knows, and messages.def gives each later field of an answer its
- * revision, with SINCE. Senders fill in every field, and never ask who will read it. The router,
- * the actor that talks to clients, passes each answer through revision_adapt() on its way out.
- *
- * Revision N has the fields of knarr 1.N. Workers have no revision; HELLO and ADMIT say with flags
- * what each side knows.
+ * Other clients, including programs that use libknarr, need only agree on the `protocol` of GREET.
  */
 
-#include "transport/message.h"
+#include "base/outcome.h"
 
-enum { REVISION_NEWEST = 2 }; /* the one that this build knows */
+#include <stdint.h>
+
+/* Raise it when a message between these programs changes, unless it was raised since the last release. */
+constexpr uint64_t REVISION = 3;
 
 /*
- * Clear every field that came after `revision`, so that packing leaves it out: in the answer
- * itself, and in the messages that its body holds. The body may be NULL.
+ * Refuse two different revisions with the cause CONFIG, and say which side to upgrade. `program`
+ * names the server's peer, such as "the worker".
  */
-void revision_adapt(struct message *answer, struct body *, uint64_t revision);
+[[nodiscard]] enum outcome revision_require(const char *program, uint64_t revision,
+    uint64_t server_revision, struct report *);
 
 #endif

@@ -480,7 +480,7 @@ fetch_rest(struct job *job, struct transfer *transfer, const char *target, const
     change.base = base;
     if (target == job->item.path && transfer->offset == 0 && may_be_edit(job)) {
         change.base = target;
-        transfer->base_bytes = job->backup->assigned.knows_blocks ? job->old.copy.stored.size : 0;
+        transfer->base_bytes = job->backup->args.relay ? job->old.copy.stored.size : 0;
     }
     outcome = transfer_to_file(transfer, change, report);
     if (outcome != DONE)

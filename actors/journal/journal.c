@@ -232,6 +232,7 @@ static const struct handler handlers[] = {
     { FOLDERS, on_folders_request },
     { FOLDER_REPORT, on_folder_report },
     { ASK_PLACEHOLDER, on_ask_placeholder },
+    { PROGRAM_REFUSED, on_program_refused },
     { SNAPSHOT_REPORT, on_snapshot_report },
     { LIST_CATALOG, on_list_rows },
     { FINDINGS, on_list_findings },

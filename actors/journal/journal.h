@@ -7,7 +7,7 @@
  *     receives  COMMIT AWAIT RETRY_PATHS              from the router
  *               STATUS_REQUEST ROUTE RECALL           from the router
  *               PRUNE_FILES RESCUED SET_ASIDE
- *               LIST_PAST CHANGES                     from the router
+ *               LIST_PAST CHANGES PROGRAM_REFUSED     from the router
  *               STAGE DATA UNSTAGE PRUNE_VERSIONS     from the router
  *               FOLLOW PROGRESS RESEND                from the backups
  *               LOCATE INSPECTED, content             from the reader

@@ -129,13 +129,12 @@ report_no_source(struct job *job, const struct report *folder)
 
 /*
  * The folder is there, but without the file, so waiting would stop the recovery points until somebody
- * gives the file up. Every backup, also of version 1.1, lets its points pass a row with this cause
- * (item_is_lacking()). The journal tells it from a real collision of names by the RETRY.
+ * gives the file up. A backup lets its points pass a row with this cause (item_is_lacking()).
  */
 static enum outcome
 report_lost(struct job *job)
 {
-    return report_set(job->report, RETRY, CAUSE_ALREADY_EXISTS,
+    return report_set(job->report, RETRY, CAUSE_LOST,
         "%s had reached no backup, and its watched folder no longer has it",
         path_excerpt(job->reading->path).text);
 }

@@ -1,5 +1,6 @@
 /*
- * hub_history - the last session of each worker, for `knarr backup list --workers`.
+ * hub_history - the last session of each worker, for `knarr backup list --workers`, or its refusal,
+ * for the status.
  *
  * The list is only in memory: a write to a hanging disk would stop the heartbeats of all workers.
  */
@@ -10,13 +11,15 @@
 
 #include <utlist.h>
 
-enum { HISTORY_MAX = 1024 }; /* then the oldest session is forgotten */
+enum { HISTORY_MAX = 1024 };           /* then the oldest session is forgotten */
+constexpr uint64_t REFUSAL_MS = 15000; /* longer than a worker waits between two attempts */
 
 struct past_session {
     struct past_session *prev, *next;
     char *backup, *key; /* key: "" without keys */
     char address[64], program[64];
-    uint64_t received_ms; /* at the end of the session */
+    uint64_t received_ms; /* at the end of the session, or at the refusal */
+    char *refusal;        /* or NULL */
 };
 
 static struct past_session *
@@ -44,14 +47,16 @@ past_free(struct hub *self, struct past_session *past)
     DL_DELETE(self->history, past);
     free(past->backup);
     free(past->key);
+    free(past->refusal);
     free(past);
 }
 
 void
-hub_history_begin(struct hub *self, const struct session *session, const char *address,
-    struct view program)
+hub_history_add(struct hub *self, const struct message_hello *m, const char *key,
+    const char *address, const char *refusal)
 {
-    struct past_session *past = find(self, view_of(session->backup), key_of(session));
+    const struct view key_text = view_of(key ? key : "");
+    struct past_session *past = find(self, m->backup, key_text);
     size_t count;
 
     if (past)
@@ -60,11 +65,27 @@ hub_history_begin(struct hub *self, const struct session *session, const char *a
     if (count >= HISTORY_MAX)
         past_free(self, self->history);
     past = memory_new(sizeof *past);
-    past->backup = view_dup(view_of(session->backup));
-    past->key = view_dup(key_of(session));
+    past->backup = view_dup(m->backup);
+    past->key = view_dup(key_text);
+    past->received_ms = clock_ms();
+    past->refusal = refusal ? view_dup(view_of(refusal)) : nullptr;
     snprintf(past->address, sizeof past->address, "%s", address);
-    snprintf(past->program, sizeof past->program, "%.*s", VIEW(program));
+    snprintf(past->program, sizeof past->program, "%.*s", VIEW(m->program));
     DL_APPEND(self->history, past);
+}
+
+const char *
+hub_history_refusal(const struct hub *self, const char *backup)
+{
+    const struct past_session *past;
+
+    DL_FOREACH(self->history, past)
+    {
+        if (past->refusal && streq(past->backup, backup) &&
+            clock_ms() < past->received_ms + REFUSAL_MS)
+            return past->refusal;
+    }
+    return nullptr;
 }
 
 void

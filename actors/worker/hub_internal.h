@@ -96,6 +96,7 @@ enum { REASON_BYTES = 512 };
 void keys_begin(struct hub *);
 void keys_use(struct hub *, const char *directory); /* or NULL */
 void keys_end(struct hub *);
+bool keys_is_node(const struct hub *, const char *backup); /* of the cluster that we lead */
 /* True if the key (may be NULL) is valid for the backup; else sets the reason. */
 bool keys_allow(struct hub *, const char *text, const char *backup, char reason[REASON_BYTES]);
 /* Explain why the backup has no worker. */
@@ -117,8 +118,11 @@ void node_invitation_receive(struct hub *, struct link_message *, const char *ke
     const char *address);
 
 /* hub_history.c */
-void hub_history_begin(struct hub *, const struct session *, const char *address,
-    struct view program);
+/* Record a new session, or with `refusal` a worker of another version. The key may be NULL. */
+void hub_history_add(struct hub *, const struct message_hello *, const char *key,
+    const char *address, const char *refusal);
+/* Return why a worker that still tries to get this backup is refused; or NULL. */
+const char *hub_history_refusal(const struct hub *, const char *backup);
 void hub_history_end(struct hub *, const struct session *);
 void hub_history_answer(struct hub *, const struct envelope *); /* a FIND_WORKER */
 void hub_history_free(struct hub *);

@@ -103,8 +103,8 @@ explain(const struct authorized_key *key, const struct authorized_key *first,
         key->file, first->file, first->backup);
 }
 
-static bool
-is_node(const struct hub *self, const char *backup)
+bool
+keys_is_node(const struct hub *self, const char *backup)
 {
     return self->leader && conf_find_node(&self->leader->cluster, backup) != NODES_MAX;
 }
@@ -116,7 +116,7 @@ keys_allow(struct hub *self, const char *text, const char *backup, char reason[R
     const struct authorized_key *key, *first;
 
     snprintf(reason, REASON_BYTES, WRONG_KEY);
-    if (is_node(self, backup))
+    if (keys_is_node(self, backup))
         return text && streq(text, NODE_KEY);
     if (!self->curve_dir)
         return true;
@@ -147,8 +147,13 @@ void
 keys_explain(struct hub *self, const char *backup, char reason[REASON_BYTES])
 {
     const struct authorized_keys *keys = keys_now(self);
+    const char *refusal = hub_history_refusal(self, backup);
 
-    if (is_node(self, backup))
+    if (refusal) {
+        snprintf(reason, REASON_BYTES, "%s", refusal);
+        return;
+    }
+    if (keys_is_node(self, backup))
         snprintf(reason, REASON_BYTES, "the node has not connected");
     else
         explain_absence(self, reason);

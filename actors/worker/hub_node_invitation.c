@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/system/log_budget.h"
 #include "conf/invitation.h"
+#include "transport/revision.h"
 
 #include <fcntl.h>
 
@@ -62,7 +63,7 @@ answer(struct hub *self, const struct link_message *incoming,
     body_take(&body, &kit);
     link_send(&none, zsock_resolve(self->workers), &incoming->peer,
         &(struct message){ .tag = ADMIT,
-            .admit = { LINK_PROTOCOL, .outcome = outcome,
+            .admit = { REVISION, .outcome = outcome,
                 .reason = view_of(remedy_plain(report.text)) } },
         &body);
     link_end(&none);

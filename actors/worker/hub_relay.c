@@ -134,7 +134,10 @@ assignment_free(struct hub *self, struct assignment *assignment)
     free(assignment);
 }
 
-/* Tell the journal that the place is absent. An empty reason: a successor may be starting. */
+/*
+ * Tell the journal that the place is down. An empty reason: a successor may be starting. A refused
+ * worker is not absent, so away_days do not excuse it.
+ */
 static void
 report_down(struct hub *self, struct assignment *assignment, const char *reason)
 {
@@ -147,7 +150,7 @@ report_down(struct hub *self, struct assignment *assignment, const char *reason)
         &(struct message){ .tag = PROGRESS,
             .progress = { .backup = assignment->backup,
                 .session = assignment->session,
-                .state = PLACE_ABSENT,
+                .state = hub_history_refusal(self, assignment->name) ? PLACE_CLOSED : PLACE_ABSENT,
                 .reason = view_of(report.text) } },
         NULL);
 }

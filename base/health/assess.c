@@ -144,6 +144,8 @@ assess_server(const struct health_facts *facts, struct health *health)
     if (facts->no_answer)
         add(health, HEALTH_NO_ANSWER, "", NULL, "cannot get the server's status: %s",
             facts->no_answer);
+    if (facts->other_version)
+        add(health, HEALTH_OTHER_VERSION, "", nullptr, "%s", facts->other_version);
     if (facts->start_refusal)
         add(health, HEALTH_START_REFUSED, "", NULL, "%s", facts->start_refusal);
     if (facts->no_leader)
@@ -670,7 +672,9 @@ assess_watcher(const struct folder_facts *folder, size_t index, struct health *h
     const char *absence = folder->absence ? folder->absence : "", *separator = *absence ? "; " : "";
     char *names = folder->left_out > 0 ? left_out_names(folder) : NULL;
 
-    if (folder->is_away)
+    if (folder->refusal)
+        add_for_folder(health, folder, HEALTH_WATCHER_REFUSED, nullptr, "%s", folder->refusal);
+    else if (folder->is_away)
         add_for_folder(health, folder, HEALTH_FOLDER_AWAY, NULL, "%s", absence);
     else if (folder->is_silent)
         add_for_folder(health, folder,

@@ -95,6 +95,7 @@ struct folder_facts {
     bool is_packaged;          /* the watcher is silent, and the server is the package's service */
     const char *unit;          /* of systemd, for an external watcher; or "" */
     bool is_silent;            /* the watcher does not report */
+    const char *refusal;       /* the watcher is of another version; or NULL */
     const char *trouble;       /* the last report; "": the folder is healthy */
     enum health_code code;     /* of that report */
     bool has_outgrown_primary; /* and could do without its second copy */
@@ -135,7 +136,7 @@ struct node_health {
 
 struct health_facts {
     /* If no server could be asked: why not. Each of these is NULL or a sentence. */
-    const char *no_answer, *no_leader, *start_refusal;
+    const char *no_answer, *no_leader, *other_version, *start_refusal;
 
     struct service_facts services;
     bool is_public_without_keys;

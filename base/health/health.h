@@ -20,10 +20,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/*
- * Ends the reason why a place with plain files is refused. `key encrypt` looks for these words, and
- * not for the marks, because a worker of 1.0 sends none.
- */
+/* Ends the reason why a place with plain files is refused. `key encrypt` looks for these words. */
 #define PLAIN_FILES_COMMAND "knarr key encrypt"
 #define PLAIN_FILES_REMEDY "run " CMD PLAIN_FILES_COMMAND CMD_END
 

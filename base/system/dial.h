@@ -12,8 +12,8 @@
  * costs only that head start, and a distant one still has all the time that the caller allows.
  * libzmq cannot take over a connection, so we close ours. A single address wins without a test.
  *
- * IPv4 goes first. Servers of version 1.0 listen only there, and so does one at "localhost", whose
- * port at ::1 any other user of the machine could take.
+ * IPv4 goes first. A server at "localhost" listens only there, and any other user of the machine
+ * could take its port at ::1.
  */
 
 #include <stddef.h>

@@ -29,7 +29,7 @@ main(int argc, const char **argv)
 {
     const struct command *command = line_find(argc, argv);
 
-    result_keeps_marks = true;
+    session_program.is_own = result_keeps_marks = true;
     if (argc > 1 && (!command || !command->run))
         hand_over(argv);
     return line_run(argc, argv);

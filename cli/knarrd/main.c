@@ -157,7 +157,7 @@ main(int argc, const char **argv)
     poptContext context;
     enum exit_code code;
 
-    result_keeps_marks = true;
+    session_program.is_own = result_keeps_marks = true;
     fault_install();
     raise_descriptor_limit();
     if (line_is_called(argv, "knarr") || line_is_called(argv, "openviking") ||

@@ -15,7 +15,7 @@
  *     ./private    ~/Documents/private    /home/ann/Documents/private    Documents/private
  *
  * A directory may contain its own name, so the last two can also match as they are. If one does, it
- * stays, so that a command that worked with 1.0 sends no file that it left out then.
+ * stays, so that we send no file that the user may have meant to leave out.
  */
 
 #include "cli/line/call.h"

@@ -47,6 +47,8 @@ health_of_failure(const char *endpoint, const struct knarr_result *result)
 {
     const bool has_asked_all_nodes = strchr(endpoint, ',') != NULL;
 
+    if (strcmp(result->cause, cause_name(CAUSE_CONFIG)) == 0)
+        return health_assess(&(struct health_facts){ .other_version = result->reason });
     if (has_asked_all_nodes && strcmp(result->cause, cause_name(CAUSE_NOT_LEADER)) == 0)
         return health_assess(&(struct health_facts){ .no_leader = result->reason });
     return health_assess(&(struct health_facts){ .no_answer = result->reason });

@@ -8,7 +8,7 @@ class Knarr:
         self.socket.linger, self.last_id = 500, 0
         self.socket.connect(endpoint)
         self.say("GREET", 1, "knarr_client.py", "", "")
-        _, (_, self.server, self.chunk, self.credit), _ = self.hear("WELCOME")
+        _, (_, self.server, self.chunk, self.credit, *_), _ = self.hear("WELCOME")
 
     def ask(self, tag, *fields, body=b""):
         self.last_id += 1
@@ -64,9 +64,9 @@ class Knarr:
     def ls(self, uri, after="", more=True):
         while more:
             self.ask("LIST", uri, after, 1000, 1, 0)
-            _, (_, _, more, after), body = self.hear("PAGE")
+            _, (_, _, more, after, *_), body = self.hear("PAGE")
             entries = msgpack.Unpacker(io.BytesIO(body), unicode_errors="surrogateescape")
-            for _, name, is_directory, mode, size, mtime_ns in entries:
+            for _, name, is_directory, mode, size, *_ in entries:
                 yield "%12d  %s%s" % (size, name, "/" if is_directory else "")
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ SUFFIXES = {"U64": "", "FLAG": "", "OUTCOME": "", "TEXT": ":str", "CAUSE": ":str
 def defined_messages():
     """Return the fields of each message, in the notation of the page."""
     return {tag: [name + SUFFIXES[kind] + ("" if macro == "FIELD" else "?")
-                  for macro, kind, name in re.findall(r"(?m)^ +(FIELD|OPTIONAL|SINCE)\((?:\d+, )?(\w+), +(\w+),", rows)]
+                  for macro, kind, name in re.findall(r"(?m)^ +(FIELD|OPTIONAL)\((\w+), +(\w+),", rows)]
             for tag, rows in re.findall(r"(?ms)^MESSAGE\((\w+),(.*?)^END", MESSAGES)}
 
 

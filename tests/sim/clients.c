@@ -26,6 +26,7 @@
 #include "tests/sim/scene.h"
 #include "tests/sim/workers.h"
 #include "tests/sim/world.h"
+#include "transport/revision.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -451,7 +452,7 @@ act(struct client *client)
 {
     const bool is_watcher = world->script.settings.has_metadata;
     const struct message greeting = { .tag = GREET,
-        .greet = { .protocol = 1, .is_watcher = is_watcher, .revision = is_watcher ? 2 : 0 } };
+        .greet = { .protocol = 1, .is_watcher = is_watcher, .revision = REVISION } };
 
     switch (client->state) {
     case DISCONNECTED:

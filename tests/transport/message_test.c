@@ -249,7 +249,7 @@ malformed_headers_are_refused(void)
 
 /* Programs of different versions must be able to report their versions. */
 static void
-only_messages_with_a_version_may_have_unknown_fields(void)
+only_answers_and_messages_with_a_version_may_have_unknown_fields(void)
 {
     for (enum message_tag tag = 0; tag < MESSAGE_TAGS; tag++) {
         struct message message = every_message(tag, 1);
@@ -262,7 +262,8 @@ only_messages_with_a_version_may_have_unknown_fields(void)
         packed[0]++;
         packed[length] = 1;
         check(is_message(packed, length + 1) ==
-            (tag == GREET || tag == HELLO || tag == ADMIT || tag == SEGMENT));
+            (tag == GREET || tag == HELLO || tag == ADMIT || tag == SEGMENT ||
+                strstr(message_receiver(tag), "CLIENT")));
     }
 }
 
@@ -332,8 +333,8 @@ static const struct test tests[] = {
     { "packing into a short buffer fails", packing_into_a_short_buffer_fails },
     { "a header has 64 KiB and no more", a_header_has_64_kib_and_no_more },
     { "malformed headers are refused", malformed_headers_are_refused },
-    { "only messages with a version may have unknown fields",
-        only_messages_with_a_version_may_have_unknown_fields },
+    { "only answers and messages with a version may have unknown fields",
+        only_answers_and_messages_with_a_version_may_have_unknown_fields },
     { "arrays in arrays are refused however deep", arrays_in_arrays_are_refused_however_deep },
     { "every message has a unique name and its parties",
         every_message_has_a_unique_name_and_its_parties },

@@ -85,7 +85,7 @@ expiry_retention(struct backup *self)
     return (struct retention){ .keep_ns = self->manifest.head.keep_days * DAY_NS,
         .now_ns = backup_use_ns(self),
         .is_full = self->point.lacks_room,
-        .is_suspended = self->tune.suspends_expiry && backup_keeps_versions(self) };
+        .is_suspended = self->prune.alarms.length > 0 && backup_keeps_versions(self) };
 }
 
 /* The time for an item that must stay for now, but only until the next run of the reviews. */

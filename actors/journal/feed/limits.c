@@ -282,7 +282,6 @@ limits_send(struct journal *self, unsigned b)
     const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
     const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
     struct bytes alarms = folder_alarms_pack(self);
-    const bool has_alarm = alarms.length > 0;
     struct body body;
 
     note_alarms(self, b, bytes_view(&alarms));
@@ -304,8 +303,7 @@ limits_send(struct journal *self, unsigned b)
                 .tries = conf->retry_max_retries_per_round,
                 .rounds = conf->retry_quarantine_after_failures,
                 .quarantine_ms = conf->settings.quarantine_ms,
-                .probe_max_ms = conf->settings.breaker_max_ms,
-                .suspends_expiry = has_alarm } },
+                .probe_max_ms = conf->settings.breaker_max_ms } },
         &body);
 }
 

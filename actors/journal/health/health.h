@@ -44,6 +44,7 @@ void on_assess(void *, struct envelope *);
 void on_etcd_state(void *, struct envelope *);
 void on_folder_report(void *, struct envelope *);
 void on_folders_request(void *, struct envelope *);
+void on_program_refused(void *, struct envelope *);
 void on_snapshot_report(void *, struct envelope *);
 
 #endif

@@ -79,6 +79,16 @@ struct only_copies {
 };
 void folder_count_only_copies(struct journal *, const char *top, struct only_copies *);
 
+/* folder_refusal.c. Zero the struct at first, and at each report of the watcher. */
+struct folder_refusal {
+    struct report reason;
+    uint64_t until_ms;
+};
+/* For a folder that lacks a watcher. `machine` is where the last one ran; 0: not known. */
+void folder_refusal_note(struct folder_refusal *, const struct conf_folder *, uint64_t machine,
+    const struct message_program_refused *);
+const char *folder_refusal_text(const struct folder_refusal *); /* or NULL */
+
 /* folder_away.c. Zero the struct at first. */
 struct folder_away {
     bool has_reported; /* until then, the catalog has the next two */

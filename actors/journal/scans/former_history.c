@@ -139,7 +139,7 @@ answer_prune(struct journal *self, struct step *step)
         NULL);
 }
 
-/* Only a worker's operator can prune there. A worker of 1.1 knows no alarms, so we check them first. */
+/* Only a worker's operator can prune there. Do not advise a prune that an alarm forbids. */
 static enum outcome
 refer_to_worker(struct journal *self, const struct message_prune_versions *m, struct report *report)
 {

@@ -17,7 +17,7 @@
 
 struct prune_row {
     uint64_t bytes;                 /* that the prune would free */
-    char losses[REPORT_TEXT_BYTES]; /* as from prune_describe_losses(); "" from a server of 1.1 */
+    char losses[REPORT_TEXT_BYTES]; /* as from prune_describe_losses() */
 };
 
 struct prune_preview {

@@ -81,7 +81,8 @@ doctor_check_health(const struct conf *conf, struct checks *checks)
 {
     struct health health = ask_health(conf);
 
-    if (!health_has(&health, HEALTH_NO_ANSWER) && !health_has(&health, HEALTH_NO_LEADER))
+    if (!health_has(&health, HEALTH_NO_ANSWER) && !health_has(&health, HEALTH_NO_LEADER) &&
+        !health_has(&health, HEALTH_OTHER_VERSION))
         report_backups(conf, checks, &health);
     report_items(checks, &health);
     health_fini(&health);

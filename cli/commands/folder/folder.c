@@ -198,9 +198,11 @@ enum exit_code
 run_folder_watch(struct call *call)
 {
     struct local_settings local = { .directory = NULL };
-    const enum exit_code code = options.parent ? watch(call, call->arguments[0], &local)
-                                               : watch_external(call, call->arguments[0], &local);
+    enum exit_code code;
 
+    folder_become_watcher();
+    code = options.parent ? watch(call, call->arguments[0], &local)
+                          : watch_external(call, call->arguments[0], &local);
     for (char **pattern = local.excludes; pattern && *pattern; pattern++)
         free(*pattern);
     free(local.excludes);

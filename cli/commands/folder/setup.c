@@ -459,7 +459,7 @@ watch_find_configured(const struct conf *conf, const char *directory)
     return NULL;
 }
 
-/* A folder with a copy has no such setting, so that knarr 1.1 can still read its ov.conf. */
+/* A copy is the default, so it needs no setting. */
 static void
 set_copy(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     bool has_copy)

@@ -127,6 +127,11 @@ promote_find_server(struct promote *self, const struct conf *conf, bool *is_serv
         }
         if (!call_open(self->call, &result))
             return false;
+        if (result.outcome == KNARR_REFUSED &&
+            strcmp(result.cause, cause_name(CAUSE_CONFIG)) == 0) {
+            call_end(&result);
+            return false;
+        }
         knarr_result_clear(&result);
         *is_served = self->call->knarr != NULL;
         if (*is_served)

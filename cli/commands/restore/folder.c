@@ -48,7 +48,7 @@ has_unit_here(const struct folder *folder)
 /*
  * Another machine may well have a directory with the same path, so the watcher tells us its machine.
  * Its unit is even better proof, because its sandbox keeps the host's name from the time of the start.
- * We have to guess if the watcher is of version 1.0, or has not reported since a recovery. A new machine
+ * We have to guess if the watcher has not reported since a recovery. A new machine
  * lacks the folder itself, so we look for its parent.
  */
 static bool

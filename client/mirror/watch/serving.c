@@ -302,7 +302,6 @@ run_servant(void *context)
 
     for (uint64_t answers = 0; await_server(serving, &answers); self.ticket = 0) {
         self.knarr = session_duplicate(serving->model);
-        folder_become_watcher(self.knarr);
         if (self.knarr->context && session_open(self.knarr, &ignored) == DONE)
             while (!serving->is_stopping && serve_once(&self))
                 ;

@@ -183,7 +183,6 @@ lane_run(void *context)
     if (!knarr) {
         lane->plan.has_failed = true;
     } else if (copy_stat_local(&lane->plan, &item) && !item.is_special) {
-        folder_become_watcher(knarr);
         lane->plan.knarr = knarr;
         copy_plan_item(&lane->plan, &item);
         lane->destroys = item.destroys;

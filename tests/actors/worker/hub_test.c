@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "tests/check.h"
+#include "transport/revision.h"
 
 #include <utlist.h>
 
@@ -69,7 +70,7 @@ static void
 hello(const char *from, uint64_t instance)
 {
     hello_as(from,
-        (struct message_hello){ .protocol = LINK_PROTOCOL,
+        (struct message_hello){ .revision = REVISION,
             .backup = view_of("copy"),
             .instance = instance });
 }
@@ -88,7 +89,7 @@ a_hello_that_comes_late_ends_no_session(void)
 static void
 a_connection_has_one_session(void)
 {
-    struct message_hello other = { .protocol = LINK_PROTOCOL,
+    struct message_hello other = { .revision = REVISION,
         .backup = view_of("other"),
         .instance = 2 };
 
@@ -119,7 +120,7 @@ a_worker_of_another_version_gets_no_session(void)
 {
     begin();
     hello_as("somewhere",
-        (struct message_hello){ .protocol = LINK_PROTOCOL + 1, .backup = view_of("copy") });
+        (struct message_hello){ .revision = REVISION + 1, .backup = view_of("copy") });
     check(!hub.sessions);
     end();
 }

@@ -13,7 +13,7 @@ import msgpack
 import pytest
 
 import knarr
-from support import LINK_PROTOCOL, backup, content_of, has, replace, until
+from support import REVISION, backup, content_of, has, replace, until
 from support.cluster import NAMES, in_cluster, with_encryption, with_worker
 from support.damage import rot
 from support.health import problems
@@ -292,7 +292,7 @@ def test_a_peer_at_an_endpoint_without_keys_cannot_pose_as_a_node(rig):
         peer.sendall(b"\xff" + bytes(8) + b"\x7f\3\0" + b"NULL".ljust(52, b"\0"))
         peer.recv(65, socket.MSG_WAITALL)
         peer.sendall(frame(4, b"\5READY\x0bSocket-Type\0\0\0\6DEALER\7User-Id\0\0\0\4node"))
-        peer.sendall(frame(1, bytes(32)) + frame(0, msgpack.packb(["HELLO", LINK_PROTOCOL, "intruder", absent, 1, 0])))
+        peer.sendall(frame(1, bytes(32)) + frame(0, msgpack.packb(["HELLO", REVISION, "intruder", absent, 1, 0])))
         until(lambda: "worker_refused" in rig.log(leader) or "intruder" in rig.log(leader), "the leader decides")
     assert "intruder" not in rig.log(leader)
     with rig.net.inside(leader):

@@ -13,7 +13,7 @@ from support.expect import (AT_WORKERS, SAMPLE_STEP, SEED, TIMEOUT_SECONDS, Left
                             needs_root, same, seconds_of, until)
 from support.files import (MIB, ROOT, content_if_there, content_of, document, files_in, is_internal, project_path, replace, tree,
                            without_checksums)
-from support.site import (DISK, END_SECONDS, LINK_PROTOCOL, Site, backup, failed_operations, flaky, new_site, run_story, scene,
+from support.site import (DISK, END_SECONDS, REVISION, Site, backup, failed_operations, flaky, new_site, run_story, scene,
                           suspended, terminate_or_kill)
 
 # The real services, the Python client, and the example that runs a cluster on one machine.

@@ -5,7 +5,7 @@ import io
 import msgpack
 import zmq
 
-from support import ROOT, TIMEOUT_SECONDS, same
+from support import REVISION, ROOT, TIMEOUT_SECONDS, same
 from support.attributes import CONFIGURED
 from support.zmtp import next_answer
 
@@ -30,9 +30,9 @@ def folder():
 
 
 class Client:
-    def __init__(self, site, is_watcher=True, revision=2, endpoint=None):
+    def __init__(self, site, is_watcher=True, endpoint=None):
         self.endpoint = endpoint or site.endpoint()
-        self.greeting = ["GREET", 1, "story", "", "", int(is_watcher), 0, 0, revision]
+        self.greeting = ["GREET", 1, "story", "", "", int(is_watcher), 0, 0, REVISION]
 
     def ask(self, tag, *fields, body=None):
         """Return the answer, and the messages in its body."""

@@ -18,7 +18,7 @@ import traceback
 from support.expect import AT_WORKERS, TIMEOUT_SECONDS, LeftOut, same, until
 from support.files import content_of, files_in, project_path, replace
 
-LINK_PROTOCOL = 1  # as in transport/link.h
+REVISION = int(re.search(rb"REVISION = (\d+)", content_of(project_path("transport/revision.h"))).group(1))
 END_SECONDS = 20
 DISK = project_path("tests/services/disk")
 LOG_BYTES = 6000  # of the log's end, printed after a failure

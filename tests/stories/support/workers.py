@@ -10,7 +10,7 @@ import msgpack
 import zmq
 import zmq.auth
 
-from support import LINK_PROTOCOL, TIMEOUT_SECONDS, backup
+from support import REVISION, TIMEOUT_SECONDS, backup
 
 FAR = {"name": "far", "backend": "remote"}
 
@@ -66,7 +66,7 @@ class Server:
         raise AssertionError("the worker says nothing")
 
     def admit(self, peer, session):
-        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", LINK_PROTOCOL, session, 0, ""])])
+        self.socket.send_multipart([peer, bytes(32), msgpack.packb(["ADMIT", REVISION, session, 0, ""])])
 
     def beat(self, peer, session):
         self.socket.send_multipart([peer, struct.pack("<4Q", session, 0, 0, 0)])

@@ -12,7 +12,7 @@ import zmq
 from zmq.utils import z85
 
 from services import free_ports
-from support import LINK_PROTOCOL, TIMEOUT_SECONDS, backup, content_of, has, until
+from support import REVISION, TIMEOUT_SECONDS, backup, content_of, has, until
 
 BACKUPS = [{"name": name, "backend": "remote"} for name in ("far", "near", "third")]
 REFUSED = "does not accept the line"
@@ -123,7 +123,7 @@ def test_an_invitation_allows_a_single_new_key_for_its_backup_and_nothing_else(s
             return zmq.curve_keypair()[0].decode()
 
         send("JOIN", "near", new_key())
-        send("HELLO", LINK_PROTOCOL, "knarr-worker 1.0.0", "far", 1, 0)
+        send("HELLO", REVISION, "knarr-worker 1.0.0", "far", 1, 0)
         has(refusal(), "an invitation is not a key of a worker")
         send("JOIN", "far", listed(site, "near")[0]["key"])
         assert refusal() == "the key is in use"

@@ -18,7 +18,7 @@ from zmq.utils.monitor import recv_monitor_message
 
 from regions import Regions
 from services import free_ports
-from support import (LINK_PROTOCOL, MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, failed_operations, has, scene, seconds_of, tree,
+from support import (REVISION, MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, failed_operations, has, scene, seconds_of, tree,
                      until)
 from support.clocks import JumpingClock, fake_clock_environment
 from support.damage import ask
@@ -252,7 +252,7 @@ def test_garbage_at_the_workers_endpoint_does_no_harm(site):
     Worker(site)
     site.write(ROOT + "a", "1", "--wait")
     chance = random.Random(1)
-    greeting = ["HELLO", LINK_PROTOCOL, "intruder", "far", 5, 1000]
+    greeting = ["HELLO", REVISION, "intruder", "far", 5, 1000]
     number = [0, 1, 2, 1 << 63, (1 << 64) - 1]
     failures = failures_of(site)
     before = memory_of(server)
@@ -343,22 +343,6 @@ def test_a_worker_that_lies_harms_no_other_backup(site):
     assert (site.status("b1")["pending"], "repairing" in site.logged()) == (2, False)
     assert worker.stop() == 0
     assert peak_memory_of(server) < before + 64 * MIB, "from %d to %d bytes" % (before, peak_memory_of(server))
-
-
-def test_a_worker_of_another_protocol_version_is_refused_with_the_reason(site):
-    """Both the worker and the server's log get the reason, whatever fields the other version adds."""
-    site.configure([FAR])
-    site.start()
-    for version, more in ((LINK_PROTOCOL + 1, []), (LINK_PROTOCOL + 2, ["a field of the future"])):
-        with zmq.Context() as context, context.socket(zmq.DEALER) as socket:
-            socket.linger, socket.rcvtimeo = 0, TIMEOUT_SECONDS * 1000
-            socket.connect("ipc://" + site.path("data/.knarr/workers.sock"))
-            socket.send_multipart([bytes(32), msgpack.packb(["HELLO", version, "knarr-worker", "far", 5, 0, 0, *more])])
-            *answer, reason = msgpack.unpackb(socket.recv_multipart()[1])
-        assert answer == ["ADMIT", LINK_PROTOCOL, 0, 2]
-        has(reason, "the worker speaks protocol %d, and the server speaks protocol %d" % (version, LINK_PROTOCOL),
-            "install the same version")
-        until(lambda: reason in site.logged(), "the log has the refusal")
 
 
 def test_a_worker_stays_within_its_bandwidth_limit(site):

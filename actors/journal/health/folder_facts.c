@@ -1,0 +1,129 @@
+/*
+ * folder_facts - describes each watched folder for the verdict (base/health/assess.h).
+ */
+
+#include "actors/journal/health/watched_folder.h"
+
+#include "actors/journal/alarm/alarm.h"
+#include "actors/journal/feed/feed.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Say where files were lost, the worst first: "'2023', 'Unsorted' and its top directory". */
+static const char *
+describe_loss(struct watched_folder *folder)
+{
+    enum { NAMED_MAX = 3 };
+    char lines[FOLDER_LIST_BYTES], *rest = lines, *text = folder->lost_text;
+    bool has_more = alarm_has_young_losses(folder->alarm); /* we do not know where those are */
+    size_t count = 0;
+
+    alarm_list_losses(folder->alarm, lines, sizeof lines);
+    for (const char *name; (name = strsep(&rest, "\n")) && *name; count++) {
+        const char *separator = count == 0 ? "" : (rest && *rest) || has_more ? ", " : " and ";
+
+        if (count == NAMED_MAX) {
+            has_more = true;
+            break;
+        }
+        text += strcmp(name, ".") == 0 ? sprintf(text, "%sits top directory", separator)
+                                       : sprintf(text, "%s'%.255s'", separator, name);
+    }
+    if (has_more)
+        strcpy(text, " and elsewhere");
+    return count > 0 ? folder->lost_text : "the folder";
+}
+
+/* Return true if the folder's copy finds no space, and placeholders are possible instead. */
+static bool
+has_outgrown_primary(struct journal *self, const struct watched_folder *folder)
+{
+    return folder->lacks_space && folder->is_local && folder->conf->has_copy &&
+        conf_allows_placeholders(self->conf) && conf_durable_receivers(self->conf) != 0;
+}
+
+/* Return a busy file of the watcher's list that a working backup still has to read; or NULL. */
+static const char *
+find_busy_file(struct journal *self, struct watched_folder *folder)
+{
+    char lines[FOLDER_LIST_BYTES], *rest = strcpy(lines, folder->busy_paths);
+    char *path = folder->busy_path;
+    struct catalog_row row;
+
+    for (const char *name; (name = strsep(&rest, "\n")) && *name;) {
+        if (snprintf(path, PATH_BYTES_MAX + 1, "%s/%s", folder->path, name) > PATH_BYTES_MAX ||
+            !catalog_row_get(self->catalog, path, &row) || !row.is_placeholder)
+            continue;
+        for (unsigned b = 0; b < self->backup_count; b++)
+            if (feed_of(self, b)->session.is_open && !limits_is_paused(self, b) &&
+                !feed_excludes(self, b, &row) && feed_lacks(self, b, &row))
+                return path + strlen(folder->path) + 1;
+    }
+    return NULL;
+}
+
+static struct folder_facts
+facts_of(struct journal *self, struct watched_folder *folder)
+{
+    const enum watcher_state state = folder_watcher_state(self, folder);
+    struct version_gap *gap = &folder->version_gap;
+    struct folder_facts facts = { .uri = folder->conf->uri,
+        .directory = folder->conf->path,
+        .excludes = folder->conf->excludes,
+        .is_external = folder->conf->is_external,
+        .is_silent = state == WATCHER_SILENT,
+        .refusal = folder_refusal_text(&folder->refusal),
+        .has_outgrown_primary = state == WATCHER_ALIVE && has_outgrown_primary(self, folder),
+        .absence = folder_has_left(self, folder) ? folder->away.text.text : NULL,
+        .is_away = folder_is_away(self, folder),
+        .left_out = state == WATCHER_ALIVE ? folder->left_out : 0,
+        .left_out_in = folder->left_out_paths,
+        .incomplete = state == WATCHER_ALIVE ? folder->incomplete : 0,
+        .incomplete_path = folder->incomplete_path,
+        .busy_path = state == WATCHER_ALIVE ? find_busy_file(self, folder) : NULL,
+        .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
+        .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };
+
+    folder_review_alarm(self, folder);
+    facts.lost = alarm_lost_files(self, folder->alarm);
+    if (facts.lost > 0) {
+        const struct undo undo = alarm_undo(self, folder->alarm);
+
+        facts.lost_in = describe_loss(folder);
+        facts.before_loss_ns = undo.at_ns;
+        facts.earlier_loss_ns = undo.earlier_ns;
+        facts.has_overwrites = undo.overwrites;
+        facts.may_be_work = undo.is_doubtful;
+        facts.has_vanished_since = *facts.trouble &&
+            (facts.code == HEALTH_FOLDER_UNREADABLE || facts.code == HEALTH_FOLDER_DIFFERS) &&
+            folder_last_sync_ns(self, folder) > undo.ended_ns;
+    }
+    facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
+    if (facts.is_packaged)
+        facts.unit = service_find_folder_unit(facts.directory, folder->unit);
+    if (!folder->conf->has_copy) {
+        folder_count_only_copies(self, folder->path, &folder->only_copies);
+        facts.only_copies = (struct file_facts){ folder->only_copies.files.count,
+            folder->only_copies.files.example };
+    }
+    if (version_gap_find(self, folder->conf, gap))
+        facts.without_versions = gap->files;
+    if (facts.without_versions && gap->backups) {
+        const struct conf_backend *backup = &self->conf->backups[__builtin_ctzll(gap->backups)];
+
+        facts.backup = backup->name;
+        facts.is_at_worker = backup_has_worker(backup);
+    }
+    return facts;
+}
+
+size_t
+folders_facts(struct journal *self, struct folder_facts facts[FOLDERS_MAX])
+{
+    size_t count = 0;
+
+    for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
+        facts[count++] = facts_of(self, folder);
+    return count;
+}

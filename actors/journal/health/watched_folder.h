@@ -1,0 +1,53 @@
+#ifndef ACTORS_JOURNAL_HEALTH_WATCHED_FOLDER_H
+#define ACTORS_JOURNAL_HEALTH_WATCHED_FOLDER_H
+
+/*
+ * watched_folder - what the server knows of one watched folder. folders.c keeps it current, and
+ * folder_facts.c reads it for the verdict.
+ */
+
+#include "actors/journal/health/health_internal.h"
+#include "conf/service.h"
+#include "transport/folder.h"
+
+struct watched_folder {
+    struct watched_folder *next;
+    const struct conf_folder *conf;
+    char *path;
+    uint64_t excludes_digest;
+    struct alarm *alarm;
+    struct version_gap version_gap;
+    struct folder_away away;
+    struct folder_refusal refusal;
+    uint64_t missing_after; /* the content id at which the search for lost content goes on */
+    uint64_t expected_ms;   /* the watcher should have reported by this journal_listening_ms() */
+    uint64_t lags_ms;       /* without a report of a current copy, the folder lags from then on */
+    uint64_t flushes, accepts, accepted_hash;
+    bool has_reported; /* to this process */
+
+    /* From the last report. */
+    uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
+    uint64_t idle_seq; /* as in struct idle_watchers */
+    bool is_unplugged, has_compared;
+    bool lacks_space; /* on the primary, for the file that `trouble` names */
+    bool is_local;    /* the watcher runs on our machine, so it may serve */
+    enum health_code code;
+    char trouble[FOLDER_TROUBLE_BYTES], held_paths[FOLDER_LIST_BYTES];
+    uint64_t left_out;
+    char left_out_paths[FOLDER_LIST_BYTES];
+    uint64_t incomplete;
+    char incomplete_path[FOLDER_TROUBLE_BYTES];
+    char busy_paths[FOLDER_LIST_BYTES];
+    char lost_text[FOLDER_LIST_BYTES];  /* for the facts */
+    char busy_path[PATH_BYTES_MAX + 1]; /* likewise */
+    struct only_copies only_copies;     /* likewise */
+    char unit[UNIT_NAME_BYTES];
+};
+
+enum watcher_state folder_watcher_state(const struct journal *, const struct watched_folder *);
+bool folder_has_left(const struct journal *, const struct watched_folder *);
+bool folder_is_away(struct journal *, struct watched_folder *); /* has left, and is excused */
+uint64_t folder_last_sync_ns(struct journal *, const struct watched_folder *);
+void folder_review_alarm(struct journal *, struct watched_folder *);
+
+#endif
