@@ -195,6 +195,32 @@ a_late_answer_to_a_ping_is_a_sign_of_life(void)
 }
 
 static void
+refuse_attributes(struct fake *fake, const struct message *message, struct view)
+{
+    const bool is_make = message->tag == MAKE;
+    const struct view attributes = is_make ? message->make.attributes : message->mode.attributes;
+
+    fake_answer(fake, is_make ? message->make.id : message->mode.id,
+        attributes.length > 0 ? REFUSED : DONE, CAUSE_NONE, "");
+}
+
+static void
+mkdir_and_chmod_take_the_options_of_a_file(void)
+{
+    const struct knarr_write_options options = { .attributes = "colour: red\n" };
+    struct fake fake = { .handle = refuse_attributes };
+    struct knarr_result result;
+    struct knarr *knarr;
+
+    fake_start(&fake);
+    knarr = connect_to(&fake, MEDIUM_MS, &result);
+    check(knarr_mkdir(knarr, "viking://resources/d", &options, &result) == KNARR_DONE);
+    check(knarr_chmod(knarr, "viking://resources/d", 0700, &options, &result) == KNARR_DONE);
+    knarr_close(&knarr);
+    fake_end(&fake);
+}
+
+static void
 hang_up(struct fake *fake, const struct message *message, struct view body)
 {
     (void) message;
@@ -478,6 +504,7 @@ malformed_copys_are_a_protocol_error(void)
 }
 
 static const struct test tests[] = {
+    { "mkdir and chmod take the options of a file", mkdir_and_chmod_take_the_options_of_a_file },
     { "a missing server is reported with advice", a_missing_server_is_reported_with_advice },
     { "an invalid endpoint is refused", an_invalid_endpoint_is_refused },
     { "a refused greeting reports the server's reason",
