@@ -300,7 +300,7 @@ item_is_explained(const struct item *self, const struct message_segment *head)
 }
 
 /*
- * Lost content, or a name that the place can never take, would block every recovery point if it counted.
+ * A name that the place can never take does not count, or it would block every recovery point.
  * ALREADY_EXISTS means that the place cannot tell the name from another one.
  */
 bool
@@ -309,7 +309,6 @@ item_is_lacking(const struct item *self)
     const struct message_item *row = &self->row;
 
     return row->state != ITEM_APPLIED && row->kind == PUT && !row->excluded &&
-        !view_is(row->cause, cause_name(CAUSE_LOST)) &&
         !view_is(row->cause, cause_name(CAUSE_INVALID_PATH)) &&
         !view_is(row->cause, cause_name(CAUSE_ALREADY_EXISTS));
 }

@@ -129,12 +129,13 @@ report_no_source(struct job *job, const struct report *folder)
 
 /*
  * The folder is there, but without the file, so waiting would stop the recovery points until somebody
- * gives the file up. A backup lets its points pass a row with this cause (item_is_lacking()).
+ * gives the file up. Manifests store this cause, and a backup lets its points pass such a row
+ * (item_is_lacking()). The journal tells it from a real collision of names by the RETRY.
  */
 static enum outcome
 report_lost(struct job *job)
 {
-    return report_set(job->report, RETRY, CAUSE_LOST,
+    return report_set(job->report, RETRY, CAUSE_ALREADY_EXISTS,
         "%s had reached no backup, and its watched folder no longer has it",
         path_excerpt(job->reading->path).text);
 }

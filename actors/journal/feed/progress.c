@@ -67,13 +67,6 @@ end_offer(struct feed *feed, const char *path, const struct message_result *m)
     return true;
 }
 
-/* A manifest of 1.2 stores lost content as ALREADY_EXISTS, which is otherwise always REFUSED. */
-static bool
-has_lost_content(const struct message_result *m)
-{
-    return m->cause == CAUSE_LOST || (m->cause == CAUSE_ALREADY_EXISTS && m->outcome == RETRY);
-}
-
 /* Record a failed path. The failure is a fault only if the row is still current. */
 static void
 note_failed(struct journal *self, unsigned b, const char *path, const struct message_result *m)
@@ -82,7 +75,7 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
     struct catalog_row row;
     const bool is_current = rows_is_current(self, path, m->position, &row);
     const bool is_lost = /* the folder's own problem names it: see reader/placeholders.c */
-        is_current && row.is_placeholder && has_lost_content(m);
+        is_current && row.is_placeholder && m->outcome == RETRY && m->cause == CAUSE_ALREADY_EXISTS;
     const bool is_fault = is_current && !is_lost && m->failures > 0;
     struct catalog_failed failed = { .path = path,
         .backup = self->ids[b],
