@@ -420,10 +420,8 @@ migrate(struct catalog *self, struct report *report)
 static enum outcome
 migrate_in_memory(struct catalog *self, unsigned format, struct report *report)
 {
-    int error;
+    int error = catalog_allow_trial(&self->db);
 
-    sqlite3_close(self->db);
-    error = catalog_open_for_trial(self->file, &self->db);
     if (error == SQLITE_OK)
         error = formats_begin_migration(formats_of(self), self->db, format);
     return error == SQLITE_OK ? execute(self, "PRAGMA query_only = ON", report)

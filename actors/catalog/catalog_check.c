@@ -40,43 +40,57 @@ size_of(const char *file)
     return disk->statat(AT_FDCWD, file, &found) == 0 ? found.st_size : -1;
 }
 
-static int
-open_uri(const char *file, const char *parameters, int flags, sqlite3 **db)
-{
-    char *uri = file_uri(file, parameters);
-    const int error =
-        sqlite3_open_v2(uri, db, SQLITE_OPEN_URI | SQLITE_OPEN_EXRESCODE | flags, NULL);
-
-    free(uri);
-    return error;
-}
-
-/* Without a spill, SQLite writes the pages of a transaction only at its commit. */
-int
-catalog_open_for_trial(const char *file, sqlite3 **db)
-{
-    int error = open_uri(file, "", SQLITE_OPEN_READWRITE, db);
-
-    if (error == SQLITE_OK)
-        error = sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
-    if (error == SQLITE_OK)
-        error = sqlite3_exec(*db,
-            "PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY",
-            NULL, NULL, NULL);
-    return error;
-}
-
 int
 catalog_open_unchanged(const char *file, sqlite3 **db)
 {
     char *companion = memory_print("%s-wal", file);
     const bool is_clean = size_of(companion) <= 0;
-    const int error = is_clean ? open_uri(file, "?immutable=1", SQLITE_OPEN_READONLY, db)
-                               : catalog_open_for_trial(file, db);
+    char *uri = file_uri(file, is_clean ? "?immutable=1" : "");
+    const int flags = SQLITE_OPEN_URI | SQLITE_OPEN_EXRESCODE |
+        (is_clean ? SQLITE_OPEN_READONLY : SQLITE_OPEN_READWRITE);
+    int error = sqlite3_open_v2(uri, db, flags, NULL);
 
+    if (error == SQLITE_OK && !is_clean)
+        error = sqlite3_db_config(*db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    if (error == SQLITE_OK && !is_clean)
+        error = sqlite3_exec(*db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA query_only = ON", NULL,
+            NULL, NULL);
     free(companion);
-    return error == SQLITE_OK ? sqlite3_exec(*db, "PRAGMA query_only = ON", NULL, NULL, NULL)
-                              : error;
+    free(uri);
+    return error;
+}
+
+/* Replace the connection by one to a copy of its database. */
+static int
+copy_to_memory(sqlite3 **db)
+{
+    sqlite3 *copy;
+    sqlite3_backup *backup;
+    int error;
+
+    if (sqlite3_open(":memory:", &copy) != SQLITE_OK)
+        memory_exhausted();
+    backup = sqlite3_backup_init(copy, "main", *db, "main");
+    if (!backup)
+        memory_exhausted();
+    error = sqlite3_backup_step(backup, -1);
+    sqlite3_backup_finish(backup);
+    sqlite3_close(*db);
+    *db = copy;
+    return error == SQLITE_DONE ? SQLITE_OK : error;
+}
+
+/* Without a spill, SQLite writes the pages of a transaction only at its commit. */
+int
+catalog_allow_trial(sqlite3 **db)
+{
+    const int error = sqlite3_db_readonly(*db, "main") ? copy_to_memory(db) : SQLITE_OK;
+
+    if (error != SQLITE_OK)
+        return error;
+    return sqlite3_exec(*db,
+        "PRAGMA query_only = OFF; PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY", nullptr,
+        nullptr, nullptr);
 }
 
 static enum outcome

@@ -255,8 +255,8 @@ struct finding_sum {
 
 /* catalog_check.c: open a database for queries that change no byte. Returns SQLite's result code. */
 int catalog_open_unchanged(const char *file, sqlite3 **);
-/* The same, but the connection may also make changes, which it must never commit. */
-int catalog_open_for_trial(const char *file, sqlite3 **);
+/* Let such a connection, or its replacement, make changes, which it must never commit. */
+int catalog_allow_trial(sqlite3 **);
 
 enum { DUE_VERSION_SLOTS = 256 };
 

@@ -387,6 +387,7 @@ a_reader_sees_the_new_format_and_changes_no_byte(void)
         begin_old_catalog(MANY_ROWS, has_crashed);
         check(catalog_open_read_only(&catalog, catalog_directory, &catalog_report) == DONE);
         check_rows_and_close();
+        check((access(path_of(WRITE_AHEAD), F_OK) == 0) == has_crashed);
         for (enum file file = DATABASE; file < FILES; file++) {
             struct bytes content = content_of(file);
 
