@@ -675,7 +675,8 @@ primary_is_intact(const struct conf *conf, struct workspace *workspace)
         return false;
     return decide_start(&self, &action, &ignored) == DONE
         ? action == START_CONTINUE
-        : self.place.marker.format > MARKER_FORMAT;
+        : self.place.marker.format > MARKER_FORMAT ||
+            catalog_check_format(workspace->directory, &ignored) != DONE;
 }
 
 enum outcome

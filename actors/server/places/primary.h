@@ -45,7 +45,7 @@ enum outcome primary_begin(const struct conf *, struct workspace *, bool is_prom
 /* Decide like primary_begin(), but change nothing. The workspace need not exist. */
 enum outcome primary_check(const struct conf *, struct workspace *, struct report *);
 /*
- * Return true if the primary and its catalog are both there, and fit together. A primary in an
+ * Return true if the primary and its catalog are both there, and fit together. Either one in an
  * unknown format counts as intact, so that no promotion gives up its changes.
  */
 bool primary_is_intact(const struct conf *, struct workspace *);

@@ -89,6 +89,7 @@ def test_a_catalog_in_an_unknown_format_stays_untouched(site):
     with untouched(site.path("data"), site.path("b1")):
         start_is_refused(site, f"catalog.db has format {newer}", ADVICE)
         commands_refuse(site, OFFLINE, f"has format {newer}", ADVICE)
+        commands_refuse(site, ["promote b1"], "are intact", "Start the server")
 
 
 def test_a_journal_in_an_unknown_format_stays_untouched(site):
