@@ -361,8 +361,8 @@ assess_failures(const struct backup_facts *backup, struct health *health)
             backup->name);
     else if (backup->purpose == PURPOSE_STANDBY && (backup->is_incomplete || is_down))
         add(health, HEALTH_NODE_INCOMPLETE, backup->name, NULL,
-            "the node '%s' does not have all changes%s", backup->name,
-            is_down ? ", and does not answer" : "");
+            "the node '%s' does not have all changes%s%s", backup->name,
+            is_down ? ", and is down: " : "", is_down && backup->reason ? backup->reason : "");
     else if (is_down)
         add_state(health, HEALTH_BACKUP_DOWN, backup);
     else if (backup->stuck > 0 || is_stuck)

@@ -81,6 +81,18 @@ the_facts_of_a_backup_give_its_codes(void)
 }
 
 static void
+a_node_that_is_down_comes_with_its_reason(void)
+{
+    const struct backup_facts node = { "c", PURPOSE_STANDBY, STATE_DOWN,
+        .reason = "has an older version" };
+    struct health health =
+        health_assess(&(struct health_facts){ .backups = &node, .backup_count = 1 });
+
+    check(health.count == 1 && strstr(health.items[0].text, "is down: has an older version"));
+    health_fini(&health);
+}
+
+static void
 only_open_backups_count_for_the_quorum(void)
 {
     const struct backup_facts all[] = {
@@ -125,6 +137,7 @@ an_unknown_problem_of_a_newer_server_fails_the_check(void)
 
 static const struct test tests[] = {
     { "the facts of a backup give its codes", the_facts_of_a_backup_give_its_codes },
+    { "a node that is down comes with its reason", a_node_that_is_down_comes_with_its_reason },
     { "only open backups count for the quorum", only_open_backups_count_for_the_quorum },
     { "a note is on the OK line, and a name cannot break the line",
         a_note_is_on_the_ok_line_and_a_name_cannot_break_the_line },
