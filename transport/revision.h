@@ -4,7 +4,7 @@
 /*
  * revision - the number that knarr's own programs must share: the command, watchers, gateways,
  * workers and the nodes of a cluster. They send it in their GREET or HELLO, and get the server's in
- * the WELCOME or ADMIT. Both sides refuse another number before they have changed anything, so
+ * the WELCOME or ADMIT. Both sides refuse another number before any file travels, so
  * nothing else in the code asks which version its peer is.
  *
  * Other clients, including programs that use libknarr, need only agree on the `protocol` of GREET.

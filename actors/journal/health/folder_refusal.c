@@ -3,9 +3,9 @@
  * the status can say which side to upgrade.
  *
  * The router refuses a program at its GREET, which names no folder. So a refusal counts for each
- * folder that lacks a watcher, unless that watcher last ran on another machine. It ends with the
- * folder's next report. A program that does not call itself a watcher may still have been about to
- * become one, so it counts, too, but only for a minute.
+ * folder that lacks a watcher, unless that watcher last ran on another machine. It lasts until the
+ * folder reports, or a new watcher of that machine does. A program that does not call itself a watcher
+ * may still have been about to become one, so it counts, too, but only for a minute.
  */
 
 #include "actors/journal/health/health_internal.h"
@@ -37,7 +37,7 @@ folder_refusal_note(struct folder_refusal *self, const struct conf_folder *folde
     if (!known || strcmp(known, reason.text) != 0)
         LOG(WARN, "watcher_refused", "folder=%s reason=%s", log_quote(folder->path),
             log_quote(reason.text));
-    *self = (struct folder_refusal){ reason, until_ms };
+    *self = (struct folder_refusal){ reason, m->machine, until_ms };
 }
 
 const char *

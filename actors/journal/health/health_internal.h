@@ -79,10 +79,10 @@ struct only_copies {
 };
 void folder_count_only_copies(struct journal *, const char *top, struct only_copies *);
 
-/* folder_refusal.c. Zero the struct at first, and at each report of the watcher. */
+/* folder_refusal.c. Zero the struct at first, and to end the refusal. */
 struct folder_refusal {
     struct report reason;
-    uint64_t until_ms;
+    uint64_t machine, until_ms;
 };
 /* For a folder that lacks a watcher. `machine` is where the last one ran; 0: not known. */
 void folder_refusal_note(struct folder_refusal *, const struct conf_folder *, uint64_t machine,

@@ -137,6 +137,23 @@ def test_a_running_watcher_ends_with_the_reason_when_its_server_is_upgraded(site
     expect(site, "watcher_refused", URI, sentence("the watcher", REVISION - 1))
 
 
+def test_the_upgrade_of_a_machine_ends_the_refusal_of_all_its_folders(site):
+    make(site, {"a": b"a"})
+    make(site, {"b": b"b"}, "usb")
+    usb = {"path": site.path("usb"), "uri": URI + "-usb", "external": True, "away_days": 3}
+    serve(site, keeping(site), knarr={"folders": [usb, *folder(site, external=True)["folders"]]})
+    watcher = site.start_client("folder", "watch", "usb")
+    site.knarr("wait", usb["uri"])
+    watcher.send_signal(signal.SIGTERM)
+    assert watcher.wait(TIMEOUT_SECONDS) == 0
+    with Relay(site, site.endpoint()) as relay:
+        pretend(relay, "GREET", GREET_REVISION, REVISION - 1)
+        assert_refusal(start_watcher(site, relay))
+    expect(site, "watcher_refused", usb["uri"])
+    site.start_client("folder", "watch", "source")
+    ends_ok(site, "folder_away")
+
+
 def test_a_refused_program_is_blamed_only_where_a_watcher_is_missing(site):
     """A watcher of 1.2 begins like any other command."""
     make(site, {"a": b"a"})
@@ -170,8 +187,8 @@ def test_the_check_of_an_older_command_advises_its_upgrade(site):
     site.start()
     with Relay(site, site.endpoint()) as relay:
         pretend(relay, "GREET", GREET_REVISION, REVISION - 1)
-        said = site.knarr("--endpoint", relay.endpoint, "status", "--check", code=1)
-    has(said, sentence("the client", REVISION - 1), "remedy: upgrade")
+        site.configure(knarr={"endpoint": relay.endpoint})  # only for the commands
+        has(expect(site, "other_version", "", sentence("the client", REVISION - 1)), "upgrade")
 
 
 def test_a_command_names_the_version_even_if_another_node_is_dead(site):

@@ -48,7 +48,7 @@ def expect(site, code, subject="", *words):
     item = poll(site, find, "%s %s %s" % (code, subject, words))
     if item["is_problem"]:
         has(site.knarr("status", "--check", code=2 if code == "no_answer" else 1), item["remedy"], *words)
-    if code not in ("no_answer", "no_leader"):
+    if code not in ("no_answer", "no_leader", "other_version"):
         has(site.knarr("status"), "[%s]" % code, *item["remedy"].split(" ; "), *words)
     if code != "no_answer":
         fails = item["is_problem"] and code != "no_backup"
