@@ -91,7 +91,7 @@ class Service:
 
     def signed(self, method, path, query="", digest="UNSIGNED-PAYLOAD", **headers):
         """The headers of a request, with the signature. `digest` is the SHA-256 of the body."""
-        now = datetime.datetime.utcnow().strftime("%Y%m%dT%H%M%SZ")
+        now = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
         all_headers = {name.replace("_", "-"): value for name, value in headers.items()}
         all_headers.update({"host": "127.0.0.1:%d" % self.port, "x-amz-content-sha256": digest, "x-amz-date": now})
         names = ";".join(sorted(all_headers))

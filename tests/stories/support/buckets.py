@@ -77,7 +77,7 @@ class MetadataService(BaseHTTPRequestHandler):
             self.respond("backup-role")
         elif self.path == roles + "backup-role":
             self.server.times += 1
-            until_ = datetime.datetime.utcnow() + datetime.timedelta(seconds=self.server.seconds)
+            until_ = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=self.server.seconds)
             key, secret, token = self.server.keys
             self.respond(json.dumps({"Code": "Success", "AccessKeyId": key, "SecretAccessKey": secret, "Token": token,
                                   "Expiration": until_.strftime("%Y-%m-%dT%H:%M:%SZ")}))
