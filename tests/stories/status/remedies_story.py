@@ -77,15 +77,14 @@ def test_an_error_shows_a_name_as_it_is(site):
         has(site.refused("put", site.path(name), "x"), site.path(name))
 
 
-def ask_as_version_1_0(site, *requests):
+def ask_as_other_client(site, *requests):
     with zmq.Context() as context, context.socket(zmq.DEALER) as dealer:
         dealer.connect(site.endpoint())
         answers = []
-        for request in ["GREET", 1, "old", "", ""], *requests:
+        for request in ["GREET", 1, "other", "", ""], *requests:
             dealer.send(msgpack.packb(request))
             assert dealer.poll(TIMEOUT_SECONDS * 1000)
             answers.append(b"".join(dealer.recv_multipart()))
-    assert len(msgpack.unpackb(answers[0])) == 5  # the WELCOME has no new field
     return answers[1:]
 
 
@@ -97,7 +96,7 @@ def test_other_clients_get_advice_without_marks(site):
     serve(site)
     site.write("viking://resources/a", "x")
     expect(site, "backup_down", "b1")
-    answers = ask_as_version_1_0(site, ["ASSESS", 1, 0], ["STATUS", 2, "", "", 0])
+    answers = ask_as_other_client(site, ["ASSESS", 1, 0], ["STATUS", 2, "", "", 0])
     answers += [ask(site, "GET", path).body for path in ("/metrics", "/api/v1/observer/backups")]
     for answer in answers:
         assert b"knarr backup accept b1" in answer and not has_marks(answer.replace(b"\0", b"")), answer
