@@ -1,6 +1,7 @@
 #include "actors/worker/servers.h"
 
 #include "backends/place/marker.h"
+#include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -116,17 +117,15 @@ write_nodes(struct servers *self)
 static bool
 may_write(const char *place)
 {
-    char *path = memory_print("%s" PLACE_MARKER, place);
-    char *text = disk_read_file(path, MARKER_TEXT_BYTES, nullptr);
+    AUTO_FREE char *path = memory_print("%s" PLACE_MARKER, place);
+    AUTO_FREE char *text = disk_read_file(path, MARKER_TEXT_BYTES, nullptr);
     struct marker marker;
     struct report ignored;
-    bool is_known;
 
-    marker_parse(&marker, view_of(text ? text : ""));
-    is_known = text && marker_check_format(&marker, place, &ignored) == DONE;
-    free(text);
-    free(path);
-    return is_known;
+    if (!text)
+        return false;
+    marker_parse(&marker, view_of(text));
+    return marker_check_format(&marker, place, &ignored) == DONE;
 }
 
 void

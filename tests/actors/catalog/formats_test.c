@@ -7,6 +7,7 @@
 
 #include "actors/catalog/formats.h"
 
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "tests/actors/support/catalog_fixture.h"
@@ -149,7 +150,7 @@ static void
 begin_old_catalog(unsigned count, bool has_crashed)
 {
     const struct formats first = { catalog_formats.migrations, 1 };
-    char *sql = memory_print(
+    AUTO_FREE char *sql = memory_print(
         "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %u)"
         " INSERT INTO file SELECT CAST(format('/%%060d', i) AS BLOB), i, 1, 0, 100000, 1, 420, 0,"
         " randomblob(32), NULL, i, i %% 4, 0, NULL, NULL FROM n;"
@@ -169,7 +170,6 @@ begin_old_catalog(unsigned count, bool has_crashed)
     check(sqlite3_exec(db, sql, nullptr, nullptr, nullptr) == SQLITE_OK);
     sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, (int) has_crashed, nullptr);
     sqlite3_close(db);
-    free(sql);
     rows = count;
     for (enum file file = DATABASE; file < FILES; file++)
         originals[file] = content_of(file);
@@ -389,10 +389,9 @@ a_reader_sees_the_new_format_and_changes_no_byte(void)
         check_rows_and_close();
         check((access(path_of(WRITE_AHEAD), F_OK) == 0) == has_crashed);
         for (enum file file = DATABASE; file < FILES; file++) {
-            struct bytes content = content_of(file);
+            [[gnu::cleanup(bytes_free)]] struct bytes content = content_of(file);
 
             check(view_equal(bytes_view(&content), bytes_view(&originals[file])));
-            bytes_free(&content);
         }
         end_old_catalog();
     }
