@@ -182,13 +182,14 @@ def test_a_command_refuses_a_server_that_tells_no_revision(site, words):
     assert done.returncode != 0 and site.on_primary() == [] and site.status()["state"] != "paused"
 
 
-def test_the_check_of_an_older_command_advises_its_upgrade(site):
+def test_an_older_command_takes_the_server_neither_for_stopped_nor_for_hung(site):
     site.configure()
     site.start()
     with Relay(site, site.endpoint()) as relay:
         pretend(relay, "GREET", GREET_REVISION, REVISION - 1)
         site.configure(knarr={"endpoint": relay.endpoint})  # only for the commands
         has(expect(site, "other_version", "", sentence("the client", REVISION - 1)), "upgrade")
+        has(site.refused("promote", "b1", "--yes"), sentence("the client", REVISION - 1))
 
 
 def test_a_command_names_the_version_even_if_another_node_is_dead(site):
