@@ -17,7 +17,7 @@ import time
 import msgpack
 import zmq
 
-from support import MIB, TIMEOUT_SECONDS, backup, content_of, needs_private_mounts, until
+from support import REVISION, MIB, TIMEOUT_SECONDS, backup, content_of, needs_private_mounts, until
 from support.folders import folder
 from support.gateway import addresses, ask, dav, gateway_of, serve
 from support.s3_api import serve as serve_s3
@@ -108,7 +108,7 @@ def test_the_server_tells_a_watcher_of_orders_and_of_new_settings(site):
             if request:
                 watcher.send(msgpack.packb(request))
             return msgpack.unpackb(watcher.recv_multipart()[0])[0]
-        assert next_tag("GREET", 1, "story", "", "", 1) == "WELCOME"
+        assert next_tag("GREET", 1, "story", "", "", 1, 0, 0, REVISION) == "WELCOME"
         for number, act in enumerate((lambda: site.start_client("wait"), lambda: site.knarr("config", "reload")), 1):
             assert next_tag("FOLDER_REPORT", number, URI, 1, 0, "", "", 0, "", 0, 1, 1, 1, 0, 0, 0, "") == "PAGE"
             act()
