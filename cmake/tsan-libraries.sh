@@ -20,10 +20,13 @@ cd "$scratch"
 packages_unpack zeromq3 czmq
 export CMAKE_POLICY_VERSION_MINIMUM=3.5 # without this, CMake 4 refuses libzmq and czmq
 
+# The simulator replaces functions of libzmq, so Clang must not inline them into their callers there.
+flags="-fsanitize=thread -g -O1 -fsemantic-interposition"
+
 build()
 {
     cmake -G Ninja -S "$1" -B "build-$2" -DCMAKE_BUILD_TYPE=RelWithDebInfo \
-        -DCMAKE_C_FLAGS="-fsanitize=thread -g -O1" -DCMAKE_CXX_FLAGS="-fsanitize=thread -g -O1" \
+        -DCMAKE_C_FLAGS="$flags" -DCMAKE_CXX_FLAGS="$flags" \
         -DCMAKE_INSTALL_PREFIX="$prefix" -DCMAKE_INSTALL_LIBDIR=lib -DCMAKE_PREFIX_PATH="$prefix" \
         -DENABLE_CPACK=OFF -DENABLE_DRAFTS=OFF -DWITH_DOCS=OFF "$3" "$4" >/dev/null
     ninja -C "build-$2" install >/dev/null
