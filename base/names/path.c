@@ -41,7 +41,7 @@ struct view
 path_name(struct view path)
 {
     const char *slash = memrchr(path.at, '/', path.length);
-    size_t before = (size_t) (slash - path.at) + 1;
+    size_t before = slash ? (size_t) (slash - path.at) + 1 : 0;
 
     return (struct view){ path.at + before, path.length - before };
 }

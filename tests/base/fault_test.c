@@ -73,17 +73,15 @@ work_apart(const char *rules)
 static unsigned long
 counted(const char *name)
 {
-    char text[4096] = "";
+    char text[4096] = "\n";
     char line[64];
     const int fd = openat(dir, "counts", O_RDONLY);
     const char *at;
 
-    check(fd >= 0 && read(fd, text, sizeof text - 1) > 0);
+    check(fd >= 0 && read(fd, text + 1, sizeof text - 2) > 0);
     close(fd);
     snprintf(line, sizeof line, "\n%s ", name);
     at = strstr(text, line);
-    if (!at && strncmp(text, line + 1, strlen(line + 1)) == 0)
-        at = text - 1;
     check(at);
     return strtoul(at + strlen(line), NULL, 10);
 }
