@@ -336,6 +336,7 @@ def test_an_external_watcher_serves_in_sync_mode_and_after_a_restart_of_the_serv
     mirrored(site)
     assert site.stop() == 0
     serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site, copy=False, external=True), sync_type="sync", write_ack_count=2)
+    site.in_sync()  # the watcher has met the new server
     make(site, {"new.jpg": photo(6)})
     mirrored(site)
     until(lambda: tree(on(site, "b2")) == tree(site.path("source")), "the second backup is filled")
