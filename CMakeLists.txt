@@ -68,7 +68,7 @@ include(cmake/libraries.cmake)
 # One library per layer; an include that points up or sideways does not link.
 function(layer name)
   file(GLOB_RECURSE sources RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${name}/*.c)
-  list(FILTER sources EXCLUDE REGEX "/main\\.c$|^client/mirror/")
+  list(FILTER sources EXCLUDE REGEX "/main\\.c$|^client/(mirror|restore|tree)/")
   if(NOT sources)
     return()
   endif()
@@ -84,7 +84,7 @@ layer(actors knarr_transport knarr_backends knarr_conf knarr_base
       PkgConfig::CZMQ PkgConfig::SQLITE PkgConfig::PCRE2 PkgConfig::XXHASH PkgConfig::JANSSON)
 layer(client knarr_transport knarr_base)
 # Not in libknarr or the gateway: only the command line copies local files.
-file(GLOB_RECURSE sources CONFIGURE_DEPENDS client/mirror/*.c)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS client/mirror/*.c client/restore/*.c client/tree/*.c)
 add_library(knarr_mirror STATIC ${sources})
 target_link_libraries(knarr_mirror PUBLIC knarr_client knarr_conf)
 layer(gateway knarr_client knarr_conf knarr_base PkgConfig::MICROHTTPD PkgConfig::JANSSON

@@ -51,7 +51,7 @@ foreach(layer base conf transport backends actors client gateway cli)
     if(name STREQUAL "http_test") # first, because the helpers replace the HTTP client
       target_link_libraries(${target} PRIVATE knarr_backends)
     endif()
-    if(source MATCHES "/tests/client/mirror/")
+    if(source MATCHES "/tests/client/(mirror|restore|tree)/")
       target_link_libraries(${target} PRIVATE knarr_mirror)
     endif()
     target_link_libraries(${target} PRIVATE ${beneath})

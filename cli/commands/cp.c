@@ -11,9 +11,9 @@
 #include "cli/output/entry.h"
 #include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
-#include "client/mirror/local.h"
 #include "client/mirror/relay.h"
 #include "client/put.h"
+#include "client/tree/local.h"
 
 #include <stdlib.h>
 #include <string.h>

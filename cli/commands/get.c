@@ -9,9 +9,9 @@
 #include "cli/line/watched_path.h"
 #include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
-#include "client/mirror/local.h"
 #include "client/mirror/local_target.h"
 #include "client/mirror/symlink.h"
+#include "client/tree/local.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 

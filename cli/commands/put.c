@@ -7,7 +7,7 @@
 #include "cli/line/transfer.h"
 #include "cli/output/receipt.h"
 #include "client/mirror/copy_metadata.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "cli/line/options.h"
 #include "cli/line/usage.h"
 #include "cli/output/text.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include <ctype.h>
 #include <stdio.h>

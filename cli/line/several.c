@@ -6,7 +6,7 @@
 #include "cli/line/options.h"
 #include "cli/line/past.h"
 #include "cli/table.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  */
 
 #include "cli/output/json.h"
-#include "client/mirror/metadata/metadata.h"
+#include "client/tree/metadata/metadata.h"
 
 void metadata_details(const struct metadata *); /* as lines of entry_details() */
 void metadata_json(struct json *, const char *key, const struct metadata *);

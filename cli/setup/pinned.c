@@ -3,7 +3,7 @@
 #include "base/bytes.h"
 #include "base/disk.h"
 #include "base/memory.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 #include "conf/invitation.h"
 #include "conf/places.h"
 

@@ -11,11 +11,11 @@
 #include "base/system/nofollow.h"
 #include "client/batch.h"
 #include "client/mirror/copy_metadata.h"
-#include "client/mirror/local.h"
 #include "client/mirror/overwrite.h"
 #include "client/mirror/own_places.h"
 #include "client/mirror/symlink.h"
 #include "client/result.h"
+#include "client/tree/local.h"
 #include "transport/folder.h"
 
 #include <dirent.h>

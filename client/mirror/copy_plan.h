@@ -17,10 +17,10 @@
 
 #include "client/mirror/frontend.h"
 #include "client/mirror/hash_cache.h"
-#include "client/mirror/metadata/access.h"
-#include "client/mirror/metadata/metadata.h"
 #include "client/mirror/own_secrets.h"
 #include "client/put.h"
+#include "client/tree/metadata/access.h"
+#include "client/tree/metadata/metadata.h"
 
 #include <stdatomic.h>
 

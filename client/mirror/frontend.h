@@ -12,7 +12,7 @@
 
 #include "base/names/uri.h"
 #include "client/knarr.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 /* Reads the files of an earlier time. The functions work like their namesakes in knarr.h. */
 struct past_reader {

@@ -15,7 +15,7 @@
 
 #include "base/bytes.h"
 #include "client/mirror/frontend.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include <stdint.h>
 

@@ -6,9 +6,9 @@
 #include "base/mtime.h"
 #include "base/system/nofollow.h"
 #include "client/batch.h"
-#include "client/mirror/local.h"
 #include "client/put.h"
 #include "client/session.h"
+#include "client/tree/local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -16,8 +16,8 @@
 #include "base/content_hash.h"
 #include "client/knarr.h"
 #include "client/mirror/frontend.h"
-#include "client/mirror/local.h"
 #include "client/put.h"
+#include "client/tree/local.h"
 
 #include <stdatomic.h>
 #include <xxhash.h>

@@ -3,7 +3,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/shared_sync.h"
+#include "client/tree/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -16,8 +16,8 @@
 
 #include "client/knarr.h"
 #include "client/mirror/frontend.h"
-#include "client/mirror/local.h"
-#include "client/mirror/metadata/access.h"
+#include "client/tree/local.h"
+#include "client/tree/metadata/access.h"
 
 /*
  * Fetch a file; the umask applies. A link to a device or to a standard stream, such as /dev/stdout,

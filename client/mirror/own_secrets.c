@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 #include "conf/named_files.h"
 
 #include <fnmatch.h>

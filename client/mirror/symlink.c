@@ -4,8 +4,8 @@
 #include "base/content_hash.h"
 #include "base/hex.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/local.h"
-#include "client/mirror/shared_sync.h"
+#include "client/tree/local.h"
+#include "client/tree/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>

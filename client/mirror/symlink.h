@@ -10,7 +10,7 @@
 
 #include "client/knarr.h"
 #include "client/mirror/frontend.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include <limits.h>
 

@@ -7,14 +7,14 @@
 #include "client/batch.h"
 #include "client/change.h"
 #include "client/mirror/copy_metadata.h"
-#include "client/mirror/local.h"
 #include "client/mirror/local_source.h"
 #include "client/mirror/local_target.h"
-#include "client/mirror/shared_sync.h"
 #include "client/mirror/symlink.h"
-#include "client/mirror/tasks.h"
 #include "client/pages.h"
 #include "client/put.h"
+#include "client/tree/local.h"
+#include "client/tree/shared_sync.h"
+#include "client/tree/tasks.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -24,9 +24,10 @@ only gateway client conf base
 only actors transport backends conf base
 only cli client transport actors conf backends base
 
-# Only the command line uses client/mirror/, and no other part of the client reads ov.conf.
-! grep -rnE '#include "(client/mirror|conf)/' client --exclude-dir=mirror || status=1
-! grep -rn '#include "client/mirror/' gateway || status=1
+# Only the command line uses the libraries for local files, and no other part of the client reads ov.conf.
+! grep -rnE '#include "(client/(mirror|restore|tree)|conf)/' client \
+    --exclude-dir=mirror --exclude-dir=restore --exclude-dir=tree || status=1
+! grep -rnE '#include "client/(mirror|restore|tree)/' gateway || status=1
 
 # Only the policy matches a rule, and the router does not even ask.
 ! grep -rn 'policies_match' actors cli client gateway | grep -v '^actors/policy/' || status=1

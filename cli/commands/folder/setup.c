@@ -27,7 +27,7 @@
 #include "cli/setup/revision.h"
 #include "client/mirror/copy_plan.h"
 #include "client/mirror/foreign.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 #include "conf/changes.h"
 
 #include <errno.h>

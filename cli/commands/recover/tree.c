@@ -21,8 +21,8 @@
 #include "base/names/utf8.h"
 #include "base/system/fiber.h"
 #include "base/system/rights.h"
-#include "client/mirror/metadata/access.h"
 #include "client/mirror/symlink.h"
+#include "client/tree/metadata/access.h"
 #include "conf/places.h"
 
 #include <errno.h>

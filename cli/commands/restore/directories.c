@@ -17,9 +17,9 @@
 #include "base/system/nofollow.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
-#include "client/mirror/metadata/apply.h"
-#include "client/mirror/shared_sync.h"
 #include "client/result.h"
+#include "client/tree/metadata/apply.h"
+#include "client/tree/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -6,7 +6,7 @@
  *     no such entry                 restored               restored
  *     the same content              nothing                gets the earlier owner and mode; see owners.c
  *     that content, and then more   stays                  stays, unless you name the file itself
- *     other content                 stays                  replaced; see client/mirror/swap.h
+ *     other content                 stays                  replaced; see client/tree/swap.h
  *
  * A file comes from the primary if nothing has changed it there since the time, or if there is no
  * --at. Otherwise it comes from the backups; but see rescue_only_copy().

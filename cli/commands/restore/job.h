@@ -8,7 +8,7 @@
 
 #include "cli/commands/restore/restore.h"
 
-#include "client/mirror/swap.h"
+#include "client/tree/swap.h"
 
 struct job {
     struct restore *restore;

@@ -18,7 +18,7 @@
 #include "base/mtime.h"
 #include "base/names/patterns.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include <dirent.h>
 #include <fcntl.h>

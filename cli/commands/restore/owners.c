@@ -1,6 +1,6 @@
 /*
  * owners - gives the entries of a watched folder their owners, modes, ACLs and attributes, which
- * client/mirror/metadata/metadata.h describes.
+ * client/tree/metadata/metadata.h describes.
  *
  * A version from knarr 1.1 has only a mode, so we have to guess the rest, and must not guess generously:
  *
@@ -17,7 +17,7 @@
 #include "base/system/nofollow.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
-#include "client/mirror/metadata/apply.h"
+#include "client/tree/metadata/apply.h"
 
 #include <errno.h>
 #include <fcntl.h>

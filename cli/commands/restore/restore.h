@@ -18,7 +18,7 @@
  *     report.c     what the user reads
  *     summary.c    shortens that for an undo in a watched folder, and writes the whole list there
  *
- * Each path is a task (client/mirror/tasks.h), so many downloads overlap, and many files share a sync.
+ * Each path is a task (client/tree/tasks.h), so many downloads overlap, and many files share a sync.
  * A task waits for its turn before it prints, which keeps the lines in the order of the paths.
  *
  * No file is removed, and no content is destroyed. After an interruption, the same command either
@@ -32,8 +32,8 @@
 #include "cli/output/progress.h"
 #include "client/backups/rollback.h"
 #include "client/folder.h"
-#include "client/mirror/metadata/metadata.h"
-#include "client/mirror/tasks.h"
+#include "client/tree/metadata/metadata.h"
+#include "client/tree/tasks.h"
 
 /* The entries that one notice is about. */
 struct cases {

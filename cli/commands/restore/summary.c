@@ -14,7 +14,7 @@
 #include "base/memory.h"
 #include "base/system/nofollow.h"
 #include "cli/output/text.h"
-#include "client/mirror/shared_sync.h"
+#include "client/tree/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>

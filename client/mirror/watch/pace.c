@@ -35,8 +35,8 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/local.h"
 #include "client/mirror/watch/watcher.h"
+#include "client/tree/local.h"
 
 #include <stdlib.h>
 #include <sys/param.h>

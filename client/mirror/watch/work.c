@@ -9,9 +9,9 @@
 #include "base/system/thread.h"
 #include "client/batch.h"
 #include "client/change.h"
-#include "client/mirror/local.h"
 #include "client/mirror/tree_copy.h"
 #include "client/mirror/watch/watcher.h"
+#include "client/tree/local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,9 +3,9 @@
  * rights and the number, all little-endian (linux/posix_acl_xattr.h). The kernel checks the order of
  * the entries, so a forged ACL can only fail to be set.
  */
-#include "client/mirror/metadata/acl.h"
+#include "client/tree/metadata/acl.h"
 
-#include "client/mirror/metadata/xattr.h"
+#include "client/tree/metadata/xattr.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_METADATA_ACCESS_H
-#define CLIENT_MIRROR_METADATA_ACCESS_H
+#ifndef CLIENT_TREE_METADATA_ACCESS_H
+#define CLIENT_TREE_METADATA_ACCESS_H
 
 /*
  * access - gives an entry its mode for `get` and `recover --to`. They set no stored owner and no stored

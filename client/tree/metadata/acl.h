@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_METADATA_ACL_H
-#define CLIENT_MIRROR_METADATA_ACL_H
+#ifndef CLIENT_TREE_METADATA_ACL_H
+#define CLIENT_TREE_METADATA_ACL_H
 
 /*
  * acl - a POSIX access control list, as in acl(5). In a row, it has the short form of setfacl(1):
@@ -11,7 +11,7 @@
  * Whoever copies only that mode opens the file to the whole group; see acl_narrow().
  */
 
-#include "client/mirror/metadata/principal.h"
+#include "client/tree/metadata/principal.h"
 
 #include <linux/posix_acl.h>
 #include <sys/types.h>

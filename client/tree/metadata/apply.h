@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_METADATA_APPLY_H
-#define CLIENT_MIRROR_METADATA_APPLY_H
+#ifndef CLIENT_TREE_METADATA_APPLY_H
+#define CLIENT_TREE_METADATA_APPLY_H
 
 /*
  * apply - gives an open entry the metadata (metadata.h) that a row has for it.
@@ -11,7 +11,7 @@
  *     A2  The entry gets exactly the wanted ACLs, so it keeps none that it has inherited.
  */
 
-#include "client/mirror/metadata/metadata.h"
+#include "client/tree/metadata/metadata.h"
 
 /* What could not be set. */
 enum metadata_shortfall {

@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_METADATA_METADATA_H
-#define CLIENT_MIRROR_METADATA_METADATA_H
+#ifndef CLIENT_TREE_METADATA_METADATA_H
+#define CLIENT_TREE_METADATA_METADATA_H
 
 /*
  * metadata - the owner, the group, the true mode, the ACLs and the user.* attributes of an entry in a
@@ -34,7 +34,7 @@
  */
 
 #include "client/knarr.h"
-#include "client/mirror/metadata/acl.h"
+#include "client/tree/metadata/acl.h"
 
 #include <sys/stat.h>
 

@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_METADATA_XATTR_H
-#define CLIENT_MIRROR_METADATA_XATTR_H
+#ifndef CLIENT_TREE_METADATA_XATTR_H
+#define CLIENT_TREE_METADATA_XATTR_H
 
 /*
  * xattr - the extended attributes of an open file or directory. Unlike with fgetxattr() and its

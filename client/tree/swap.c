@@ -1,12 +1,12 @@
-#include "client/mirror/swap.h"
+#include "client/tree/swap.h"
 
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/metadata/apply.h"
-#include "client/mirror/shared_sync.h"
 #include "client/mirror/symlink.h"
+#include "client/tree/metadata/apply.h"
+#include "client/tree/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>

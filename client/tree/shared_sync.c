@@ -1,4 +1,4 @@
-#include "client/mirror/shared_sync.h"
+#include "client/tree/shared_sync.h"
 
 #include "base/disk.h"
 #include "base/memory.h"

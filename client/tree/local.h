@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_LOCAL_H
-#define CLIENT_MIRROR_LOCAL_H
+#ifndef CLIENT_TREE_LOCAL_H
+#define CLIENT_TREE_LOCAL_H
 
 /*
  * local - helpers for the user's own files, which the mirror library (frontend.h) and the commands

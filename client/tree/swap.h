@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_SWAP_H
-#define CLIENT_MIRROR_SWAP_H
+#ifndef CLIENT_TREE_SWAP_H
+#define CLIENT_TREE_SWAP_H
 
 /*
  * swap - puts a restored file into a watched folder, in which people may be working, and destroys
@@ -23,9 +23,9 @@
  */
 
 #include "base/content_hash.h"
-#include "client/mirror/local.h"
-#include "client/mirror/metadata/metadata.h"
-#include "client/mirror/tasks.h"
+#include "client/tree/local.h"
+#include "client/tree/metadata/metadata.h"
+#include "client/tree/tasks.h"
 
 /* The entry that already has the target's name, as it was before we read it. */
 struct existing_entry {

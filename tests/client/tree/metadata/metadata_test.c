@@ -1,7 +1,7 @@
 /*
  * metadata_test - the lines of a row, and the rights that an ACL gives.
  */
-#include "client/mirror/metadata/metadata.h"
+#include "client/tree/metadata/metadata.h"
 
 #include "base/attributes.h"
 #include "tests/check.h"

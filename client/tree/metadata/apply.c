@@ -1,7 +1,7 @@
-#include "client/mirror/metadata/apply.h"
+#include "client/tree/metadata/apply.h"
 
 #include "base/disk.h"
-#include "client/mirror/metadata/xattr.h"
+#include "client/tree/metadata/xattr.h"
 
 #include <errno.h>
 #include <fcntl.h>

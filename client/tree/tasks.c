@@ -1,11 +1,11 @@
-#include "client/mirror/tasks.h"
+#include "client/tree/tasks.h"
 
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/fiber.h"
-#include "client/mirror/shared_sync.h"
 #include "client/session.h"
+#include "client/tree/shared_sync.h"
 
 #include <assert.h>
 #include <poll.h>

@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_TASKS_H
-#define CLIENT_MIRROR_TASKS_H
+#ifndef CLIENT_TREE_TASKS_H
+#define CLIENT_TREE_TASKS_H
 
 /*
  * tasks - works on many files at once, although the code for each file is an ordinary sequence of

@@ -1,10 +1,10 @@
-#include "client/mirror/metadata/metadata.h"
+#include "client/tree/metadata/metadata.h"
 
 #include "base/attributes.h"
 #include "base/names/base64.h"
 #include "base/names/percent.h"
-#include "client/mirror/metadata/xattr.h"
 #include "client/mirror/symlink.h"
+#include "client/tree/metadata/xattr.h"
 
 #include <errno.h>
 #include <stdio.h>

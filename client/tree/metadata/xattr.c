@@ -1,4 +1,4 @@
-#include "client/mirror/metadata/xattr.h"
+#include "client/tree/metadata/xattr.h"
 
 #include <errno.h>
 #include <linux/limits.h>

@@ -1,4 +1,4 @@
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 #include "base/disk.h"
 #include "base/memory.h"

@@ -1,10 +1,10 @@
-#include "client/mirror/metadata/access.h"
+#include "client/tree/metadata/access.h"
 
 #include "base/attributes.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/metadata/metadata.h"
+#include "client/tree/metadata/metadata.h"
 
 #include <errno.h>
 #include <fcntl.h>

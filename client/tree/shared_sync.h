@@ -1,5 +1,5 @@
-#ifndef CLIENT_MIRROR_SHARED_SYNC_H
-#define CLIENT_MIRROR_SHARED_SYNC_H
+#ifndef CLIENT_TREE_SHARED_SYNC_H
+#define CLIENT_TREE_SHARED_SYNC_H
 
 /*
  * shared_sync - makes many of the user's files and directories durable with one wait for the disk.
@@ -15,7 +15,7 @@
  * Each entry gets its own result, so one bad file fails alone.
  */
 
-#include "client/mirror/local.h"
+#include "client/tree/local.h"
 
 struct shared_sync *shared_sync_new(void);
 void shared_sync_free(struct shared_sync **); /* after the last shared_sync_run() */
