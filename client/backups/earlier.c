@@ -95,6 +95,7 @@ on_entry(struct progress *self, const struct message_past_entry *m, struct texts
         .has_hash = m->has_hash,
         .is_excluded = m->is_excluded,
         .is_unvouched = m->is_unvouched,
+        .is_awaited = m->is_awaited,
         .is_unsure = m->has_gap || !(m->is_certain || self->is_covered) };
 
     if (path_flaw(m->path) || !path_overlaps(m->path, view_of(self->listing->path)))

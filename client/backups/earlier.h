@@ -49,8 +49,9 @@ struct earlier_entry {
      * `has_hash`: the content has the listing's `hash`.
      * `is_excluded`: rules keep the file from all backups that were asked.
      * `is_unvouched`: a worker or a bucket may have forged this version.
+     * `is_awaited`: an alarm still waits for a content of this path.
      */
-    bool exists, has_gap, has_hash, is_excluded, is_unvouched;
+    bool exists, has_gap, has_hash, is_excluded, is_unvouched, is_awaited;
     /* The entry may be wrong: it has a gap, or the backups that know it do not reach the time. */
     bool is_unsure;
 };
