@@ -1,5 +1,6 @@
 #include "client/tree/swap.h"
 
+#include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/path.h"
@@ -21,7 +22,7 @@
 #define REPLACED INTERNAL_PREFIX "/replaced"
 #define PARTIAL_SUFFIX ".part" /* of a temporary name that never belongs to an old file */
 
-enum { READ_BYTES = 1 << 16 };
+enum { READ_BYTES = 1 << 16, DEPTH_MAX = PATH_MAX / 2 };
 
 /* ---- hashes ---------------------------------------------------------------------------------- */
 
@@ -68,6 +69,39 @@ swap_hash(struct tree_file file, const struct stat *seen, uint64_t size,
         content_hash_result(sum, hash);
     content_hash_free(&sum);
     return content_hash_view(hash);
+}
+
+/* ---- writers --------------------------------------------------------------------------------- */
+
+/* The kernel grants no read lease while a program has the file open for writing. */
+static bool
+has_writer(int directory, const char *path)
+{
+    const int fd = nofollow_open_file(directory, path);
+    bool is_refused;
+
+    if (fd < 0)
+        return false;
+    is_refused = fcntl(fd, F_SETSIG, SIGURG) == 0 && /* unlike SIGIO, it ends no process */
+        fcntl(fd, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
+    close(fd);
+    return is_refused;
+}
+
+bool
+swap_has_writer(struct tree_file file)
+{
+    return has_writer(file.top_fd, file.below);
+}
+
+/* Fail if the old file, which is now in this directory, has a writer. */
+static bool
+fails_for_writer(struct swap *self, int directory)
+{
+    if (!has_writer(directory, local_name(self->target.below)))
+        return false;
+    self->error = ETXTBSY;
+    return true;
 }
 
 /* ---- the names of the new file --------------------------------------------------------------- */
@@ -337,6 +371,8 @@ exchange_through(struct swap *self, int aside)
     if (!has_new_file || !give_name(self, aside, name))
         return false;
     self->is_published = renameat2(aside, name, self->directory, name, RENAME_EXCHANGE) == 0;
+    if (self->is_published && fails_for_writer(self, aside))
+        self->is_published = renameat2(aside, name, self->directory, name, RENAME_EXCHANGE) != 0;
     if (self->is_published) {
         tasks_sync_later(self->tasks, aside, NULL);
         return true;
@@ -362,12 +398,12 @@ move_to(struct swap *self, int aside, bool *has_moved)
     const char *name = local_name(self->target.below);
     int error;
 
-    *has_moved = exchange_through(self, aside);
+    *has_moved = !fails_for_writer(self, self->directory) && exchange_through(self, aside);
     if (*has_moved || self->error)
         return self->error;
     if (!rename_to_free_name(self->directory, name, aside, name))
         return errno;
-    error = shared_sync_alone(aside);
+    error = fails_for_writer(self, aside) ? self->error : shared_sync_alone(aside);
     *has_moved = !error || !rename_to_free_name(aside, name, self->directory, name);
     return error;
 }
@@ -409,33 +445,7 @@ move_aside(struct swap *self, struct existing_entry *existing)
     }
 }
 
-int
-swap_move_aside(struct tree_file entry, struct existing_entry *existing, struct tasks *tasks)
-{
-    struct swap self = { entry, tasks, local_open_parent(entry), .fd = -1 };
-
-    if (check(&self, self.directory >= 0))
-        move_aside(&self, existing);
-    swap_close(&self);
-    return self.error;
-}
-
 /* ---- the swap -------------------------------------------------------------------------------- */
-
-/* The kernel grants no read lease while a program has the file open for writing. */
-static bool
-has_writer(int directory, const char *name)
-{
-    const int fd = nofollow_open_file(directory, name);
-    bool is_refused;
-
-    if (fd < 0)
-        return false;
-    is_refused = fcntl(fd, F_SETSIG, SIGURG) == 0 && /* unlike SIGIO, it ends no process */
-        fcntl(fd, F_SETLEASE, F_RDLCK) != 0 && errno == EAGAIN;
-    close(fd);
-    return is_refused;
-}
 
 static bool
 exchange(const struct swap *self)
@@ -444,30 +454,46 @@ exchange(const struct swap *self)
                RENAME_EXCHANGE) == 0;
 }
 
+static bool
+is_unchanged(const struct swap *self, const struct stat *seen)
+{
+    struct stat found;
+
+    return nofollow_stat(self->directory, local_name(self->target.below), &found) &&
+        local_stamp(&found) == local_stamp(seen);
+}
+
 /*
- * Replace the existing entry in one step, if it is still as we saw it. We look before the exchange
- * and after it, because only the second look is final, but the exchange sets the time of the last
- * change:
+ * Remove the old entry, which has got our temporary name, if it is still as we saw it. Only this
+ * second look is final, but the rename has set the time of the last change, so we need both:
  *
  *     1. We see that the file is unchanged.
  *     2. An editor renames its new text over the file.
  *     3. We exchange the files. Without a second look, we would now remove that text.
+ *
+ * Test: an_edit_during_the_restore_is_kept, in restore_folder_story.py.
  */
 static bool
-replace_if_unchanged(struct swap *self, const struct stat *seen)
+remove_if_unchanged(struct swap *self, const struct stat *seen)
 {
     struct stat found;
 
-    if (!nofollow_stat(self->directory, local_name(self->target.below), &found) ||
-        local_stamp(&found) != local_stamp(seen) || !give_temporary_name(self) || !exchange(self))
+    if (!nofollow_stat(self->directory, self->name, &found))
         return false;
-    if (nofollow_stat(self->directory, self->name, &found)) {
-        found.st_ctim = seen->st_ctim;
-        if (local_stamp(&found) == local_stamp(seen) && !has_writer(self->directory, self->name)) {
-            remove_name(self);
-            return true;
-        }
-    }
+    found.st_ctim = seen->st_ctim;
+    if (local_stamp(&found) != local_stamp(seen) || has_writer(self->directory, self->name))
+        return false;
+    remove_name(self);
+    return true;
+}
+
+static bool
+replace_if_unchanged(struct swap *self, const struct stat *seen)
+{
+    if (!is_unchanged(self, seen) || !give_temporary_name(self) || !exchange(self))
+        return false;
+    if (remove_if_unchanged(self, seen))
+        return true;
     if (!check(self, exchange(self)))
         set_name(self, NULL); /* the old file keeps that name */
     return false;
@@ -476,6 +502,8 @@ replace_if_unchanged(struct swap *self, const struct stat *seen)
 static bool
 publish(struct swap *self, struct existing_entry *existing)
 {
+    if (existing && fails_for_writer(self, self->directory))
+        return false;
     if (existing && existing->is_safe && replace_if_unchanged(self, &existing->found))
         return true;
     if (self->error || (existing && !move_aside(self, existing)))
@@ -494,11 +522,135 @@ swap_publish(struct swap *self, struct existing_entry *existing)
     self->defers_interrupts = existing;
     if (existing)
         interrupt_defer(true);
-    self->is_published = publish(self, existing);
-    if (!self->is_published)
+    if (!publish(self, existing))
         return false;
+    self->is_published = true;
     if (self->fd >= 0) /* for its count of links, and because FUSE may not sync a directory */
         tasks_sync_later(self->tasks, self->fd, NULL);
     self->error = tasks_sync(self->tasks, self->directory);
     return !self->error;
+}
+
+/* ---- taking away ----------------------------------------------------------------------------- */
+
+static bool
+take_if_unchanged(struct swap *self, const struct stat *seen)
+{
+    const char *name = local_name(self->target.below);
+    char *temporary = local_temporary_name("");
+
+    if (!is_unchanged(self, seen) ||
+        !rename_to_free_name(self->directory, name, self->directory, temporary)) {
+        free(temporary);
+        return false;
+    }
+    set_name(self, temporary);
+    if (remove_if_unchanged(self, seen))
+        return true;
+    check(self, rename_to_free_name(self->directory, self->name, self->directory, name));
+    set_name(self, nullptr);
+    return false;
+}
+
+static bool
+take_away(struct swap *self, struct existing_entry *existing)
+{
+    if (fails_for_writer(self, self->directory))
+        return false;
+    if (existing->is_safe && take_if_unchanged(self, &existing->found))
+        return true;
+    return !self->error && move_aside(self, existing);
+}
+
+int
+swap_take_away(struct tree_file entry, struct existing_entry *existing, struct tasks *tasks)
+{
+    struct swap self = { entry, tasks, .fd = -1, .defers_interrupts = true };
+
+    interrupt_defer(true);
+    self.directory = local_open_parent(entry);
+    if (check(&self, self.directory >= 0) && take_away(&self, existing))
+        self.error = tasks_sync(tasks, self.directory);
+    swap_close(&self);
+    return self.error;
+}
+
+/* ---- giving up ------------------------------------------------------------------------------- */
+
+/* A bind mount has the device of its source, so only the number of its mount tells it apart. */
+static bool
+is_same_mount(int one, int other)
+{
+    struct statx first = {}, second = {};
+
+    return statx(one, "", AT_EMPTY_PATH, STATX_MNT_ID, &first) == 0 &&
+        statx(other, "", AT_EMPTY_PATH, STATX_MNT_ID, &second) == 0 &&
+        first.stx_dev_major == second.stx_dev_major &&
+        first.stx_dev_minor == second.stx_dev_minor && first.stx_mnt_id == second.stx_mnt_id;
+}
+
+static int delete_entry(int directory, const char *name, unsigned depth);
+
+/* Delete all that we can, and return the first errno, or 0. */
+static int
+delete_entries(int directory, unsigned depth)
+{
+    DIR *stream = local_open_listing(directory);
+    int error = stream ? 0 : errno;
+
+    for (const char *name; (name = local_next_name(stream));) {
+        const int failure = delete_entry(directory, name, depth);
+
+        error = error ? error : failure;
+    }
+    if (stream)
+        closedir(stream);
+    return error;
+}
+
+static int
+delete_entry(int directory, const char *name, unsigned depth)
+{
+    int fd, error;
+
+    if (unlinkat(directory, name, 0) == 0 || errno == ENOENT)
+        return 0;
+    if (errno != EISDIR)
+        return errno;
+    if (depth == DEPTH_MAX)
+        return ENAMETOOLONG;
+    fd = nofollow_open(directory, name, O_PATH | O_DIRECTORY);
+    if (fd < 0)
+        return errno == ENOENT ? 0 : errno;
+    error = is_same_mount(directory, fd) ? delete_entries(fd, depth + 1) : EXDEV;
+    close(fd);
+    if (!error && unlinkat(directory, name, AT_REMOVEDIR) != 0 && errno != ENOENT)
+        return errno;
+    return error;
+}
+
+/* Return true for ".knarr/replaced/TIME", at the top or below it. */
+static bool
+is_time_directory(const char *below)
+{
+    const char *time = local_name(below);
+    AUTO_FREE char *parent = memory_print("/%.*s", (int) (time - below), below);
+    const size_t length = strlen(parent), end = strlen("/" REPLACED "/");
+
+    return length >= end && strcmp(parent + length - end, "/" REPLACED "/") == 0 && *time != '.';
+}
+
+int
+swap_give_up(int top_fd, const char *below)
+{
+    int parent, error;
+
+    if (!is_time_directory(below))
+        return EINVAL;
+    parent = local_open_parent((struct tree_file){ .top_fd = top_fd, .below = below });
+    if (parent < 0)
+        return errno == ENOENT ? 0 : errno;
+    error = delete_entry(parent, local_name(below), 0);
+    close(parent);
+    return error;
 }

@@ -16,6 +16,7 @@
  *
  * On a file system that cannot exchange files, we move the old one there, sync, and then give the
  * new one its name. So after a kill or a power cut, each old file has a name, or is safe elsewhere.
+ * A file that a program has open for writing stays where it is, and the error is ETXTBSY.
  * The watcher leaves out every directory called .knarr, and our temporary files. No symbolic link
  * below the top of the folder is followed.
  *
@@ -69,7 +70,22 @@ void swap_close(struct swap *);
  * only if swap_open() has needed a `name`.
  */
 void swap_remove_leftovers(const struct swap *);
-/* Only move the existing entry out of the way. Return 0 or an errno. */
-int swap_move_aside(struct tree_file, struct existing_entry *, struct tasks *);
+
+/*
+ * Return true if a program has the file open for writing. The kernel tells only the file's owner and
+ * root, so for anybody else it is false.
+ */
+bool swap_has_writer(struct tree_file);
+/*
+ * Take a file or a link out of the tree, durably: remove it if it is safe and still as we saw it, and
+ * otherwise set it aside. Return 0 or an errno. After an error it is in its place, unless `moved_to`
+ * is set or only the last sync has failed.
+ */
+int swap_take_away(struct tree_file, struct existing_entry *, struct tasks *);
+/*
+ * Delete a directory ".../.knarr/replaced/TIME" with all that is in it, except for other mounts (EXDEV).
+ * Return 0, also if it does not exist, or an errno. This needs no task.
+ */
+int swap_give_up(int top_fd, const char *below);
 
 #endif

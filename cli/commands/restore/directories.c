@@ -537,7 +537,7 @@ job_restore_directory(struct job *self)
         return;
     }
     error = self->is_occupied && !rollback->is_dry
-        ? swap_move_aside(self->local, &self->existing, self->restore->tasks)
+        ? swap_take_away(self->local, &self->existing, self->restore->tasks)
         : 0;
     if (!error && !rollback->is_dry)
         error = make_directory(self);
