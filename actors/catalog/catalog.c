@@ -438,6 +438,8 @@ prepare(struct catalog *self, struct report *report)
     };
 
     sqlite3_create_function(self->db, "rekey", 1, SQLITE_UTF8, self, catalog_rekey, NULL, NULL);
+    sqlite3_create_function(self->db, "content_key", 1, SQLITE_UTF8, self, catalog_content_key,
+        NULL, NULL);
     sqlite3_create_function(self->db, "step", 1, SQLITE_UTF8, self, catalog_step_counter, NULL,
         NULL);
     for (size_t i = 0; i < STATEMENT_COUNT; i++) {

@@ -9,6 +9,7 @@
  *     backup      id, name, place id, retired     the permanent identity of each backup
  *     file        path -> seq, size, hash, ...    a row or a tombstone for each path
  *     renamed     (target, seq) -> source         renames that a backup may still lack
+ *     loss        (path, seq) -> a row, its end   what watched folders have lost; see losses.h
  *     finding     (place, path) -> kind           faults that are not repaired yet; see findings.def
  *     scan        place -> path, time             the progress of the scheduled scan
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported

@@ -215,6 +215,20 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
         " AND (path = ?3 OR (path > ?1 AND path < ?2)) AND cause = coalesce(?4, cause)")           \
     STATEMENT(ITEM_NEXT_DUE, "SELECT due FROM item WHERE due > 0 ORDER BY due")                    \
     STATEMENT(ITEM_CLEAR, "DELETE FROM item")                                                      \
+    STATEMENT(LOSS_PUT,                                                                            \
+        "INSERT OR REPLACE INTO loss"                                                              \
+        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16)")         \
+    STATEMENT(LOSS_DELETE, "DELETE FROM loss WHERE path = ?1 AND seq = ?2")                        \
+    STATEMENT(LOSS_DROP, "DELETE FROM loss WHERE path > ?1 AND path < ?2 AND lost_ns < ?3")        \
+    STATEMENT(LOSS_GET, "SELECT * FROM loss WHERE path = ?1 AND seq = ?2")                         \
+    STATEMENT(LOSS_AT, "SELECT * FROM loss WHERE path = ?1 AND seq >= ?2 ORDER BY seq")            \
+    STATEMENT(LOSS_BELOW, "SELECT * FROM loss WHERE path > ?1 AND path < ?2 ORDER BY path, seq")   \
+    STATEMENT(LOSS_WITH,                                                                           \
+        "SELECT * FROM loss INDEXED BY loss_content"                                               \
+        " WHERE NOT is_back AND content = ?3 AND kind = ?4 AND path > ?1 AND path < ?2")           \
+    STATEMENT(LOSS_REKEY,                                                                          \
+        "UPDATE OR ROLLBACK loss"                                                                  \
+        " SET content = content_key(hash), hash = rekey(hash), attributes = rekey(attributes)")    \
     STATEMENT(FINDING_ALL, "SELECT kind, place FROM finding")                                      \
     STATEMENT(FINDING_PUT, "INSERT INTO finding VALUES (?1, ?2, ?3, ?4, ?5, ?6)")                  \
     STATEMENT(FINDING_GET, OF_PLACE " AND path = ?2")                                              \
@@ -318,6 +332,9 @@ enum outcome catalog_commit(struct catalog *, struct report *);
 void catalog_bind_number(sqlite3_stmt *, int index, uint64_t);
 void catalog_bind_text(sqlite3_stmt *, int index, const char *);
 void catalog_bind_path(sqlite3_stmt *, int index, const char *); /* not copied */
+/* Bind the encrypted form, or NULL for an empty secret. `stored` holds it until the statement ends. */
+void catalog_bind_secret(const struct catalog *, sqlite3_stmt *, int index, struct view plain,
+    struct attributes *stored);
 uint64_t catalog_column_number(sqlite3_stmt *, int index);
 const char *catalog_column_path(sqlite3_stmt *, int index, char *into); /* PATH_BYTES_MAX + 1 */
 
@@ -347,6 +364,9 @@ enum outcome catalog_vacuum(struct catalog *, struct report *);
 
 /* catalog_secrets.c: the SQL function rekey(). Its user data is the catalog. */
 void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
+
+/* losses.c: the SQL function content_key(), of a stored hash. Its user data is the catalog. */
+void catalog_content_key(sqlite3_context *, int count, sqlite3_value **);
 
 /* files.c: for the owner. Calls may nest. */
 void catalog_lock(struct catalog *);

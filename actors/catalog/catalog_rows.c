@@ -201,9 +201,9 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
     content_hash_from(row->hash, attributes_view(&hash));
 }
 
-static void
-bind_secret(const struct catalog *self, sqlite3_stmt *statement, int index, struct view plain,
-    struct attributes *stored)
+void
+catalog_bind_secret(const struct catalog *self, sqlite3_stmt *statement, int index,
+    struct view plain, struct attributes *stored)
 {
     catalog_encrypt(self, plain, stored);
     if (stored->length > 0)
@@ -224,8 +224,8 @@ catalog_row_put(struct catalog *self, const struct catalog_row *row)
     catalog_bind_number(statement, 6, row->mtime_ns);
     catalog_bind_number(statement, 7, row->mode);
     catalog_bind_number(statement, 8, row->is_uncertain);
-    bind_secret(self, statement, 9, content_hash_view(row->hash), &hash);
-    bind_secret(self, statement, 10, row->attributes, &attributes);
+    catalog_bind_secret(self, statement, 9, content_hash_view(row->hash), &hash);
+    catalog_bind_secret(self, statement, 10, row->attributes, &attributes);
     catalog_bind_number(statement, 11, row->position ? row->position : step_counter(self, 1));
     catalog_bind_number(statement, 12, row->is_append);
     catalog_bind_number(statement, 13, row->is_placeholder);

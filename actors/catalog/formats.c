@@ -51,7 +51,14 @@ static constexpr char placeholder_column[] =
     "UPDATE OR ROLLBACK file SET is_placeholder = 1, is_append = is_append & 1 WHERE is_append & "
     "2;";
 
-static const char *const catalog_migrations[] = { first_catalog, placeholder_column };
+/* Format 3 adds the ledger of losses.h. */
+static constexpr char loss_table[] =
+    "CREATE TABLE loss (path BLOB, seq INTEGER, changed_ns, row_kind, size, mtime_ns, mode, hash,"
+    " attributes, is_placeholder, content, lost_ns, kind, is_young, is_back, undo_ns,"
+    " PRIMARY KEY (path, seq)) WITHOUT ROWID;"
+    "CREATE INDEX loss_content ON loss (content, kind) WHERE NOT is_back;";
+
+static const char *const catalog_migrations[] = { first_catalog, placeholder_column, loss_table };
 
 const struct formats catalog_formats = { catalog_migrations,
     sizeof catalog_migrations / sizeof *catalog_migrations };
