@@ -10,8 +10,8 @@
 #include "cli/output/receipt.h"
 #include "cli/output/terminal.h"
 #include "client/mirror/local_target.h"
-#include "client/mirror/symlink.h"
 #include "client/tree/local.h"
+#include "client/tree/symlink.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 
@@ -41,18 +41,6 @@ is_stored_link(struct knarr *knarr, const struct knarr_entry *entry, struct knar
     return is_link;
 }
 
-static void
-get_into_file(struct call *call, const struct knarr_entry *entry, struct tree_file target,
-    const struct knarr_read_options *read_options, const struct frontend *frontend,
-    struct knarr_result *result)
-{
-    const bool is_typed = strcmp(target.path, call->arguments[1]) == 0;
-    const struct stored_access access = access_ask(call->knarr, frontend, entry->uri);
-
-    (!is_typed && local_is_link(target.path) ? target_copy : target_get)(call->knarr, entry,
-        &access, target, read_options, frontend, result);
-}
-
 /*
  * Download a file, or with -r recreate a symbolic link.  get follows a path that the user has
  * typed, so such a path never becomes a link.
@@ -65,6 +53,9 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree
     const bool is_link = options.recursive && is_stored_link(call->knarr, entry, result);
     struct progress progress = { .label = NULL };
     const struct frontend frontend = terminal_frontend(&progress);
+    struct target_file file = { entry->uri, entry->mode, entry->mtime_ns,
+        .is_link = is_link && !is_typed, .target = target, .read_options = read_options,
+        .frontend = &frontend };
 
     if (options.recursive && result->outcome != KNARR_DONE)
         return;
@@ -72,12 +63,14 @@ get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree
         call_notice("%s is a symbolic link, and arrives as text. For a link, name a directory",
             entry->uri);
     progress_begin(&progress, local_name(entry->uri), entry->size);
-    if (is_link && !is_typed)
-        symlink_get(call->knarr, NULL, entry, target, &frontend, result);
-    else if (strcmp(target.path, "-") == 0)
+    if (strcmp(target.path, "-") == 0) {
         transfer_print(call->knarr, entry->uri, 0, UINT64_MAX, read_options, result);
-    else
-        get_into_file(call, entry, target, read_options, &frontend, result);
+    } else {
+        const bool follows = is_typed || !(is_link || local_is_link(target.path));
+
+        file.access = target_ask_access(call->knarr, &frontend, entry->uri);
+        (follows ? target_get : target_copy)(call->knarr, &file, result);
+    }
     progress_end(&progress);
 }
 

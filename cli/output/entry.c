@@ -4,8 +4,8 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "cli/output/text.h"
-#include "client/mirror/symlink.h"
 #include "client/tree/local.h"
+#include "client/tree/symlink.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/symlink.h"
+#include "client/tree/symlink.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -71,7 +71,7 @@ copy_prepare_link(const struct copy_plan *plan, struct copy_item *item, char tar
 {
     struct stat found;
     const ssize_t length =
-        symlink_read((struct tree_file){ plan->top_fd, item->path, item->path }, target, &found);
+        local_read_link((struct tree_file){ plan->top_fd, item->path, item->path }, target, &found);
     char *marked;
 
     if (length < 0)

@@ -11,11 +11,12 @@
 #include "base/system/nofollow.h"
 #include "client/batch.h"
 #include "client/mirror/copy_metadata.h"
+#include "client/mirror/local_target.h"
 #include "client/mirror/overwrite.h"
 #include "client/mirror/own_places.h"
-#include "client/mirror/symlink.h"
 #include "client/result.h"
 #include "client/tree/local.h"
+#include "client/tree/symlink.h"
 #include "transport/folder.h"
 
 #include <dirent.h>
@@ -517,7 +518,7 @@ compare_tops(struct copy_plan *self)
     top = self->is_upload ? local : remote;
     top.path = memory_copy("", 0);
     if (!self->is_upload)
-        top.access = access_ask(self->knarr, self->frontend, self->uri);
+        top.access = target_ask_access(self->knarr, self->frontend, self->uri);
     top.keeps_attributes = has_local && has_remote;
     top.needs_copy = top.has_other_time = !top.keeps_attributes;
     if (self->is_upload && top.needs_copy)

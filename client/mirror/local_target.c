@@ -1,14 +1,9 @@
 #include "client/mirror/local_target.h"
 
-#include "base/disk.h"
-#include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "client/tree/shared_sync.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -16,12 +11,30 @@
 enum { TRIES = 5 }; /* if clients replace the file during the transfer */
 
 struct local_target {
-    int fd;
-    int error;                    /* errno of the failed call, or 0 */
-    off_t written;                /* of a temporary file */
-    struct stream_target *stream; /* or NULL */
     const struct frontend *frontend;
+    struct stream_target *stream; /* or nullptr, and then the bytes go to `swap` */
+    int error;                    /* errno of a failed write to the stream, or 0 */
+    struct swap swap;
 };
+
+static bool
+take_access(void *access, const struct knarr_entry *entry)
+{
+    *(struct stored_access *) access = access_parse(entry->attributes);
+    return false;
+}
+
+struct stored_access
+target_ask_access(struct knarr *knarr, const struct frontend *frontend, const char *uri)
+{
+    struct stored_access self = access_parse(NULL);
+    struct knarr_result result;
+
+    (frontend->past ? frontend->past->stat : knarr_describe)(knarr, uri, take_access, &self,
+        &result);
+    knarr_result_clear(&result);
+    return self;
+}
 
 struct knarr_read_options
 target_verified_options(const struct knarr_read_options *given)
@@ -33,46 +46,13 @@ target_verified_options(const struct knarr_read_options *given)
     return read_options;
 }
 
-/* Read a range of a file. The server verifies the content if that is the whole file. */
-static void
-fetch(struct local_target *self, struct knarr *knarr, const char *uri, uint64_t offset,
-    uint64_t length, bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
-    const struct knarr_read_options *read_options, struct knarr_result *result)
-{
-    const struct knarr_read_options verified = target_verified_options(read_options);
-    const struct past_reader *past = self->frontend->past;
-    const bool is_whole = offset == 0 && length == UINT64_MAX;
-
-    (past ? past->get : knarr_get)(knarr, uri, offset, length, take, self,
-        is_whole ? &verified : read_options, result);
-}
-
 static bool
-take_sparse(void *context, const void *bytes, size_t length, uint64_t size)
+write_stream(struct local_target *self, const char *at, size_t left, uint64_t size)
 {
-    struct local_target *self = context;
-
-    (void) size;
-    if (disk_append_sparse(self->fd, bytes, length, self->written) != 0) {
-        self->error = errno;
-        return false;
-    }
-    self->written += (off_t) length;
-    frontend_count(self->frontend, 0, length);
-    return true;
-}
-
-static bool
-take(void *context, const void *bytes, size_t length, uint64_t size)
-{
-    struct local_target *self = context;
-    const char *at = bytes;
-    size_t left = length;
-
     if (self->stream->file_size)
         *self->stream->file_size = size;
     while (left > 0) {
-        ssize_t put = write(self->fd, at, left);
+        ssize_t put = write(self->stream->fd, at, left);
 
         if (put < 0 && errno != EINTR) {
             self->error = errno;
@@ -84,157 +64,31 @@ take(void *context, const void *bytes, size_t length, uint64_t size)
         }
     }
     self->stream->last_byte = at[-1];
-    frontend_count(self->frontend, 0, length);
     return true;
 }
 
 static bool
-is_conflict(const struct knarr_result *result)
+take(void *context, const void *bytes, size_t length, uint64_t size)
 {
-    return result->outcome == KNARR_RETRY && strcmp(result->cause, "conflict") == 0;
-}
+    struct local_target *self = context;
+    const bool is_written = self->stream ? write_stream(self, bytes, length, size)
+                                         : swap_take(&self->swap, bytes, length, size);
 
-static enum knarr_outcome
-fill(struct local_target *self, struct knarr *knarr, const char *uri,
-    const struct knarr_read_options *read_options, struct knarr_result *result)
-{
-    for (int i = 1;; i++) {
-        self->written = 0;
-        fetch(self, knarr, uri, 0, UINT64_MAX, take_sparse, read_options, result);
-        if (!is_conflict(result) || i == TRIES)
-            return result->outcome;
-        if (ftruncate(self->fd, 0) != 0) {
-            self->error = errno;
-            return result->outcome;
-        }
-        knarr_result_clear(result);
-    }
-}
-
-/* ---- temporary files --------------------------------------------------------------------- */
-
-struct temporary {
-    int directory; /* or -1 */
-    int fd;        /* or -1 */
-    char *name;    /* NULL: there is no temporary file */
-    struct tree_file target;
-    const struct stored_access *access;
-    int error; /* errno of the first failure, or 0 */
-};
-
-static struct temporary
-temporary_open(struct tree_file target, const struct stored_access *access)
-{
-    struct temporary self = { local_open_parent(target), -1, local_temporary_name(""), target,
-        .access = access };
-
-    if (self.directory >= 0)
-        self.fd = openat(self.directory, self.name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (self.fd >= 0) {
-        interrupt_remove(self.directory, self.name);
-        return self;
-    }
-    self.error = errno;
-    free(self.name);
-    self.name = NULL;
-    return self;
-}
-
-/*
- * Set the owner, the mode, and the time unless the read may be stale.  With the entry's time, an old
- * version from a backup would look current to the next `get -r`.  A file system that refuses the time
- * costs only a second download.
- */
-static bool
-temporary_set_attributes(const struct temporary *self, uint32_t mode, uint64_t mtime_ns,
-    const struct knarr_result *read)
-{
-    struct timespec times[2];
-
-    if (read->stale_ms == 0)
-        futimens(self->fd, local_times(mtime_ns, times));
-    return access_set_replacement(self->fd, self->directory, self->target, mode & 0777,
-        self->access);
+    if (is_written)
+        frontend_count(self->frontend, 0, length);
+    return is_written;
 }
 
 static void
-temporary_forget_name(struct temporary *self)
+fetch(struct local_target *self, struct knarr *knarr, const char *uri, uint64_t offset,
+    uint64_t length, const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    interrupt_keep(self->name);
-    free(self->name);
-    self->name = NULL;
+    const struct past_reader *past = self->frontend->past;
+
+    (past ? past->get : knarr_get)(knarr, uri, offset, length, take, self, read_options, result);
 }
 
-/* Rename a synced file to the target.  A network file system may report a failed write at close(). */
-static void
-temporary_publish(struct temporary *self)
-{
-    const int fd = self->fd;
-
-    self->fd = -1;
-    if (close(fd) == 0 &&
-        renameat(self->directory, self->name, self->directory, local_name(self->target.below)) == 0)
-        temporary_forget_name(self);
-    else
-        self->error = errno;
-}
-
-/* Many FUSE file systems ignore the sync of a directory, but that of the file covers its name. */
-static void
-temporary_sync_name(struct temporary *self, struct tree_file target, struct shared_sync *sync)
-{
-    shared_sync_add(sync, self->directory, &self->error);
-    if (!disk_is_native(self->directory))
-        shared_sync_add_path(sync, target, &self->error);
-}
-
-static void
-temporary_close(struct temporary *self)
-{
-    if (self->fd >= 0)
-        close(self->fd);
-    if (self->name) {
-        unlinkat(self->directory, self->name, 0);
-        temporary_forget_name(self);
-    }
-    if (self->directory >= 0)
-        close(self->directory);
-}
-
-/* ---- single files ------------------------------------------------------------------------ */
-
-static void
-store(struct temporary *self, const struct knarr_entry *entry, struct tree_file target,
-    const struct knarr_result *read)
-{
-    struct shared_sync *sync = shared_sync_new();
-
-    if (temporary_set_attributes(self, entry->mode, entry->mtime_ns, read) && fsync(self->fd) == 0)
-        temporary_publish(self);
-    else
-        self->error = errno;
-    if (!self->error)
-        temporary_sync_name(self, target, sync);
-    shared_sync_run(sync);
-    shared_sync_free(&sync);
-}
-
-static enum knarr_outcome
-replace_file(struct knarr *knarr, const struct knarr_entry *entry,
-    const struct stored_access *access, struct tree_file target,
-    const struct knarr_read_options *read_options, const struct frontend *frontend,
-    struct knarr_result *result)
-{
-    struct temporary temporary = temporary_open(target, access);
-    struct local_target self = { temporary.fd, temporary.error, .frontend = frontend };
-
-    if (!self.error && fill(&self, knarr, entry->uri, read_options, result) == KNARR_DONE) {
-        store(&temporary, entry, target, result);
-        self.error = temporary.error;
-    }
-    temporary_close(&temporary);
-    return self.error ? local_refuse(result, target.path, "written", self.error) : result->outcome;
-}
+/* ---- streams ----------------------------------------------------------------------------- */
 
 /* The reader of a stream already has the first bytes, so a second attempt is impossible. */
 enum knarr_outcome
@@ -242,23 +96,25 @@ target_stream(struct knarr *knarr, const char *uri, struct stream_target *stream
     const struct knarr_read_options *read_options, const struct frontend *frontend,
     struct knarr_result *result)
 {
-    struct local_target self = { .fd = stream->fd, .stream = stream, .frontend = frontend };
+    struct local_target self = { frontend, .stream = stream };
+    const struct knarr_read_options verified = target_verified_options(read_options);
+    const bool is_whole = stream->offset == 0 && stream->length == UINT64_MAX;
 
-    fetch(&self, knarr, uri, stream->offset, stream->length, take, read_options, result);
+    fetch(&self, knarr, uri, stream->offset, stream->length, is_whole ? &verified : read_options,
+        result);
     return self.error ? local_refuse(result, stream->name, "written", self.error) : result->outcome;
 }
 
 /* Download into a device or a pipe, and close it; -1 stands for errno. */
 static enum knarr_outcome
-write_through(struct knarr *knarr, const struct knarr_entry *entry, int fd, const char *path,
-    const struct knarr_read_options *read_options, const struct frontend *frontend,
+write_through(struct knarr *knarr, const struct target_file *file, int fd,
     struct knarr_result *result)
 {
-    struct stream_target stream = { fd, path, .length = UINT64_MAX };
+    struct stream_target stream = { fd, file->target.path, .length = UINT64_MAX };
 
     if (fd < 0)
-        return local_refuse(result, path, "written", errno);
-    target_stream(knarr, entry->uri, &stream, read_options, frontend, result);
+        return local_refuse(result, stream.name, "written", errno);
+    target_stream(knarr, file->uri, &stream, file->read_options, file->frontend, result);
     close(fd);
     return result->outcome;
 }
@@ -305,115 +161,95 @@ find_redirected_stream(struct tree_file target)
     return -1;
 }
 
-enum knarr_outcome
-target_copy(struct knarr *knarr, const struct knarr_entry *entry,
-    const struct stored_access *access, struct tree_file target,
-    const struct knarr_read_options *read_options, const struct frontend *frontend,
-    struct knarr_result *result)
+/* ---- files ------------------------------------------------------------------------------- */
+
+/* The read of a link is fresh, because an older version may have been a file. */
+static struct knarr_read_options
+options_for(const struct target_file *file)
 {
-    memset(result, 0, sizeof *result);
-    if (is_special(target))
-        return write_through(knarr, entry, nofollow_open(target.top_fd, target.below, O_WRONLY),
-            target.path, read_options, frontend, result);
-    if (!frontend_allows(frontend, knarr, entry->uri, target, result))
-        return result->outcome;
-    return replace_file(knarr, entry, access, target, read_options, frontend, result);
+    const char *backup = file->read_options->backup;
+
+    return file->is_link
+        ? (struct knarr_read_options){ KNARR_FRESH, .verifies = !backup, .backup = backup }
+        : target_verified_options(file->read_options);
+}
+
+static bool
+is_usable(const struct target_file *file, const struct knarr_file *read)
+{
+    return read->result.outcome == KNARR_DONE && read->result.size <= read->length &&
+        !(file->is_link && read->result.stale_ms > 0);
+}
+
+/*
+ * A file gets no time if the read may be stale.  With the entry's time, an old version from a backup
+ * would look current to the next `get -r`.
+ */
+static void
+write_file(struct knarr *knarr, const struct target_file *file, struct knarr_result *result)
+{
+    const struct knarr_read_options read_options = options_for(file);
+    const struct knarr_result *read = file->read ? &file->read->result : result;
+    struct local_target self = { .frontend = file->frontend };
+    struct swap *swap = &self.swap;
+
+    if (swap_open_copy(swap, file->target, file->tasks) && file->read)
+        take(&self, file->read->bytes, (size_t) read->size, read->size);
+    else if (!swap->error)
+        fetch(&self, knarr, file->uri, 0, UINT64_MAX, &read_options, result);
+    if (!swap->error && read->outcome == KNARR_DONE &&
+        swap_seal_copy(swap, file->is_link ? S_IFLNK : file->mode & ACCESSPERMS, &file->access,
+            read->stale_ms == 0 ? file->mtime_ns : 0))
+        swap_publish_copy(swap, !file->is_new);
+    swap_close(swap);
+    if (swap->error)
+        local_refuse(result, file->target.path, file->is_link ? "made a symbolic link" : "written",
+            swap->error);
+}
+
+static bool
+is_conflict(const struct knarr_result *result)
+{
+    return result->outcome == KNARR_RETRY && strcmp(result->cause, "conflict") == 0;
 }
 
 enum knarr_outcome
-target_get(struct knarr *knarr, const struct knarr_entry *entry, const struct stored_access *access,
-    struct tree_file target, const struct knarr_read_options *read_options,
-    const struct frontend *frontend, struct knarr_result *result)
+target_copy(struct knarr *knarr, const struct target_file *file, struct knarr_result *result)
 {
-    struct knarr_entry masked = *entry;
+    const struct tree_file target = file->target;
+    const bool is_stream = !file->is_link && !file->is_new && is_special(target);
+
+    memset(result, 0, sizeof *result);
+    if ((file->tasks && is_stream) || (file->read && !is_usable(file, file->read)))
+        return local_refuse(result, target.path, "written", EAGAIN);
+    if (is_stream)
+        return write_through(knarr, file, nofollow_open(target.top_fd, target.below, O_WRONLY),
+            result);
+    if (!frontend_allows(file->frontend, knarr, file->uri, target, result))
+        return result->outcome;
+    for (int i = 1;; i++) {
+        write_file(knarr, file, result);
+        if (!is_conflict(result) || i == TRIES)
+            return result->outcome;
+        knarr_result_clear(result);
+    }
+}
+
+enum knarr_outcome
+target_get(struct knarr *knarr, const struct target_file *file, struct knarr_result *result)
+{
+    const struct tree_file target = file->target;
+    struct target_file masked = *file;
     const mode_t mask = umask(0);
     const int stream = find_redirected_stream(target);
 
     umask(mask);
     memset(result, 0, sizeof *result);
     if (stream >= 0)
-        return write_through(knarr, entry, dup(stream), target.path, read_options, frontend,
-            result);
+        return write_through(knarr, file, dup(stream), result);
     if (is_link_to_special(target))
-        return write_through(knarr, entry,
-            openat(target.top_fd, target.below, O_WRONLY | O_CLOEXEC), target.path, read_options,
-            frontend, result);
-    masked.mode = (entry->mode ? entry->mode : 0644) & ~mask;
-    return target_copy(knarr, &masked, access, target, read_options, frontend, result);
-}
-
-/* ---- batches ----------------------------------------------------------------------------- */
-
-/* A link needs the newest content, because an older version may have been a file. */
-static bool
-is_usable(const struct target_file *file, const struct knarr_file *read)
-{
-    const struct knarr_result *result = &read->result;
-
-    if (result->outcome != KNARR_DONE || result->size > read->length || is_special(file->target))
-        return false;
-    return !file->is_link ||
-        (result->stale_ms == 0 && strnlen(read->bytes, read->length) == result->size);
-}
-
-static struct temporary
-temporary_write(const struct target_file *file, const struct knarr_file *read)
-{
-    const size_t size = (size_t) read->result.size;
-    struct temporary self = { .directory = -1, .fd = -1 };
-
-    if (!is_usable(file, read)) {
-        self.error = EAGAIN;
-    } else if (file->is_link) {
-        self.directory = local_open_parent(file->target);
-        self.error = self.directory < 0 ? errno : 0;
-    } else {
-        self = temporary_open(file->target, &file->access);
-    }
-    if (self.fd >= 0 &&
-        (disk_append_sparse(self.fd, read->bytes, size, 0) != 0 ||
-            !temporary_set_attributes(&self, read->mode, read->mtime_ns, &read->result)))
-        self.error = errno;
-    return self;
-}
-
-static void
-publish(struct temporary *temporary, const struct target_file *file, const struct knarr_file *read)
-{
-    const struct tree_file target = file->target;
-
-    if (file->is_new && nofollow_stat(target.top_fd, target.below, &(struct stat){ 0 }))
-        temporary->error = EEXIST; /* see local_is_alias() */
-    else if (file->is_link)
-        temporary->error = local_make_link(read->bytes, target, read->mtime_ns);
-    else
-        temporary_publish(temporary);
-}
-
-void
-target_store_batch(struct target_file files[], const struct knarr_file reads[], size_t count)
-{
-    struct temporary *temporaries = memory_new(count * sizeof *temporaries);
-    struct shared_sync *sync = shared_sync_new();
-
-    for (size_t i = 0; i < count; i++) {
-        temporaries[i] = temporary_write(&files[i], &reads[i]);
-        if (!temporaries[i].error && !files[i].is_link)
-            shared_sync_add(sync, temporaries[i].fd, &temporaries[i].error);
-    }
-    shared_sync_run(sync);
-    for (size_t i = 0; i < count; i++) {
-        if (!temporaries[i].error)
-            publish(&temporaries[i], &files[i], &reads[i]);
-        files[i].is_new &= temporaries[i].error != 0; /* the name is ours now */
-        if (!temporaries[i].error)
-            temporary_sync_name(&temporaries[i], files[i].target, sync);
-    }
-    shared_sync_run(sync);
-    for (size_t i = 0; i < count; i++) {
-        files[i].is_stored = !temporaries[i].error;
-        temporary_close(&temporaries[i]);
-    }
-    shared_sync_free(&sync);
-    free(temporaries);
+        return write_through(knarr, file, openat(target.top_fd, target.below, O_WRONLY | O_CLOEXEC),
+            result);
+    masked.mode = (file->mode ? file->mode : 0644) & ~mask;
+    return target_copy(knarr, &masked, result);
 }

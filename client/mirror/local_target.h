@@ -5,10 +5,8 @@
  * local_target - downloads a file from the server into a local file, the target. The commands and
  * the copy of a tree use it.
  *
- * The content goes to a temporary file beside the target.  That is synced and renamed, so the
- * target is always the complete old or the complete new file, and then the directory is synced.  An
- * interrupt removes the temporary file.  No symbolic link on the way from the root of the local tree is followed
- * (struct tree_file, in local.h).
+ * The writer (client/tree/writer.h) stores it as a copy, so the target is always the complete old or
+ * the complete new file.  An error of the local file becomes the result's reason.
  *
  * The file gets the modification time of the entry, unless a backup may have answered with an older
  * version.  Long runs of zeros become holes.  The server verifies a whole file.
@@ -16,35 +14,34 @@
 
 #include "client/knarr.h"
 #include "client/mirror/frontend.h"
-#include "client/tree/local.h"
-#include "client/tree/metadata/access.h"
-
-/*
- * Fetch a file; the umask applies. A link to a device or to a standard stream, such as /dev/stdout,
- * is followed.  An error of the local file becomes the result's reason.
- */
-enum knarr_outcome target_get(struct knarr *, const struct knarr_entry *,
-    const struct stored_access *, struct tree_file, const struct knarr_read_options *,
-    const struct frontend *, struct knarr_result *);
-
-/* Fetch a file of a tree: the umask does not apply, and a link is never followed. */
-enum knarr_outcome target_copy(struct knarr *, const struct knarr_entry *,
-    const struct stored_access *, struct tree_file, const struct knarr_read_options *,
-    const struct frontend *, struct knarr_result *);
+#include "client/tree/writer.h"
 
 struct target_file {
-    struct tree_file target;
-    bool is_link; /* the content is the link's target, and has a NUL behind it */
-    bool is_new;  /* it may replace nothing */
+    const char *uri;
+    uint32_t mode;
+    uint64_t mtime_ns;
     struct stored_access access;
-    bool is_stored; /* the result */
+    bool is_link; /* it replaces a file or a link, but never a directory */
+    bool is_new;  /* it may replace nothing */
+    struct tree_file target;
+
+    const struct knarr_read_options *read_options;
+    const struct frontend *frontend;
+    /* For a file of a batch; otherwise nullptr. After a failure there, try the file alone. */
+    struct tasks *tasks;
+    const struct knarr_file *read; /* the content, if the batch has read it already */
 };
 
+/* Ask the server for a file's access, in the present or the past. If it does not answer, all is unstated. */
+struct stored_access target_ask_access(struct knarr *, const struct frontend *, const char *uri);
+
+/* Fetch a file of a tree: the umask does not apply, and a link is never followed. */
+enum knarr_outcome target_copy(struct knarr *, const struct target_file *, struct knarr_result *);
 /*
- * Store the files and links that a batch has read.  They share one sync for their content, and one
- * for their names.  After any problem, target_copy() can try a file again and name the reason.
+ * Fetch a file that the user has named; the umask applies. A link to a device or to a standard stream,
+ * such as /dev/stdout, is followed.
  */
-void target_store_batch(struct target_file[], const struct knarr_file reads[], size_t count);
+enum knarr_outcome target_get(struct knarr *, const struct target_file *, struct knarr_result *);
 
 /* A descriptor that takes the bytes [offset, offset + length) of a file as they arrive. */
 struct stream_target {

@@ -1,5 +1,6 @@
 #include "client/mirror/tree_copy.h"
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/outcome.h"
@@ -9,16 +10,12 @@
 #include "client/mirror/copy_metadata.h"
 #include "client/mirror/local_source.h"
 #include "client/mirror/local_target.h"
-#include "client/mirror/symlink.h"
 #include "client/pages.h"
 #include "client/put.h"
-#include "client/tree/local.h"
-#include "client/tree/shared_sync.h"
-#include "client/tree/tasks.h"
+#include "client/tree/symlink.h"
+#include "client/tree/writer.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,14 +23,18 @@
 
 enum { POLL_MS = 200 };
 
-/* The small files that a download has collected. */
+struct small_download {
+    struct target_file file;
+    bool is_stored;
+};
+
+/* The small files that a download has collected, and its directories. */
 struct downloads {
     struct knarr_file reads[BATCH_REQUESTS];
-    struct target_file files[BATCH_REQUESTS];
-    size_t count, count_max, bytes;
-    struct tasks *tasks;      /* for the files of an earlier time; or NULL */
-    struct shared_sync *sync; /* of the directories and the modes */
-    int sync_error;
+    struct small_download files[BATCH_REQUESTS];
+    size_t count, bytes;
+    struct tasks *tasks;
+    struct directories directories;
 };
 
 struct tree_copy;
@@ -428,171 +429,100 @@ refuses_alias(struct tree_copy *self, bool is_new, const char *path, const char 
 }
 
 static void
-get_alone(struct tree_copy *self, const struct target_file *file, const struct knarr_file *read)
+get_alone(struct tree_copy *self, struct target_file file)
 {
-    const struct knarr_entry entry = { .uri = read->uri,
-        .mode = read->mode,
-        .mtime_ns = read->mtime_ns };
-    struct copy_plan *plan = self->plan;
     struct knarr_result result;
 
-    if (refuses_alias(self, file->is_new, file->target.path, read->uri))
+    if (refuses_alias(self, file.is_new, file.target.path, file.uri))
         return;
-    if (file->is_link)
-        symlink_get(plan->knarr, NULL, &entry, file->target, plan->frontend, &result);
-    else
-        target_copy(plan->knarr, &entry, &file->access, file->target, self->read_options,
-            plan->frontend, &result);
-    count_file(self, copy_check_result(plan, &result));
+    file.is_new = false;
+    file.tasks = nullptr;
+    file.read = nullptr;
+    target_copy(self->plan->knarr, &file, &result);
+    count_file(self, copy_check_result(self->plan, &result));
 }
 
-/* The read of a file as it was at an earlier time. */
-struct past_read {
-    const struct tree_copy *copy;
-    struct tree_file target;
-    struct knarr_file *read;
-    size_t length; /* so far */
-};
-
-static bool
-take_past(void *context, const void *bytes, size_t length, uint64_t size)
-{
-    struct past_read *self = context;
-
-    if (size > self->read->length || length > self->read->length - self->length)
-        return false;
-    memcpy((char *) self->read->bytes + self->length, bytes, length);
-    self->length += length;
-    return true;
-}
-
+/* After a failure, get_alone() tries again, and names the reason. */
 static void
-read_past(void *context, struct knarr *reader, struct knarr *writer)
+get_in_task(void *download, struct knarr *reader, struct knarr *)
 {
-    struct past_read *self = context;
-    const struct knarr_read_options options = target_verified_options(self->copy->read_options);
-    const struct frontend *frontend = self->copy->plan->frontend;
-    struct knarr_result *result = &self->read->result;
+    struct small_download *self = download;
+    struct knarr_result result;
 
-    (void) writer;
-    if (frontend_allows(frontend, reader, self->read->uri, self->target, result))
-        frontend->past->get(reader, self->read->uri, 0, UINT64_MAX, take_past, self, &options,
-            result);
-}
-
-/* Each file of an earlier time takes several requests, which depend on each other. */
-static void
-read_batch(struct tree_copy *self)
-{
-    struct downloads *batch = self->downloads;
-    const struct knarr_read_options options = target_verified_options(self->read_options);
-    struct past_read reads[BATCH_REQUESTS];
-
-    if (!batch->tasks) {
-        batch_read_files(self->plan->knarr, batch->reads, batch->count, &options);
-        return;
-    }
-    for (size_t i = 0; i < batch->count; i++) {
-        reads[i] = (struct past_read){ self, batch->files[i].target, &batch->reads[i], 0 };
-        tasks_add(batch->tasks, batch->reads[i].uri, batch->reads[i].length, read_past, &reads[i]);
-    }
-    tasks_run(batch->tasks);
+    self->is_stored = target_copy(reader, &self->file, &result) == KNARR_DONE;
+    knarr_result_clear(&result);
 }
 
 static void
 get_batch(struct tree_copy *self)
 {
     struct downloads *batch = self->downloads;
+    const struct knarr_read_options options = target_verified_options(self->read_options);
 
-    if (!self->plan->is_aborted) {
-        read_batch(self);
-        shared_sync_run(batch->sync);
-        target_store_batch(batch->files, batch->reads, batch->count);
-    }
+    if (!self->plan->is_aborted && !self->plan->frontend->past)
+        batch_read_files(self->plan->knarr, batch->reads, batch->count, &options);
+    for (size_t i = 0; i < batch->count && !self->plan->is_aborted; i++)
+        tasks_add(batch->tasks, batch->reads[i].uri, batch->reads[i].length, get_in_task,
+            &batch->files[i]);
+    tasks_run(batch->tasks);
     for (size_t i = 0; i < batch->count; i++) {
         struct knarr_file *read = &batch->reads[i];
 
-        if (batch->files[i].is_stored) {
-            frontend_count(self->plan->frontend, 0, read->length);
+        if (batch->files[i].is_stored)
             count_file(self, true);
-        } else if (!self->plan->is_aborted) {
-            get_alone(self, &batch->files[i], read);
-        }
+        else if (!self->plan->is_aborted)
+            get_alone(self, batch->files[i].file);
         knarr_result_clear(&read->result);
         free(read->bytes);
         free((char *) read->uri);
-        free((char *) batch->files[i].target.path);
+        free((char *) batch->files[i].file.target.path);
     }
     batch->count = batch->bytes = 0;
 }
 
+/* A file of an earlier time takes several requests, which depend on each other, so its task reads it. */
 static void
 get_entry(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     struct downloads *batch = self->downloads;
-    struct target_file file = { copy_tree_file(self->plan, path), item->is_link,
-        .is_new = item->is_new, .access = item->access };
-    struct knarr_file read = { uri, NULL, (size_t) item->size, item->mode,
-        .mtime_ns = item->mtime_ns };
+    const size_t size = (size_t) item->size;
+    struct target_file file = { uri, item->mode, item->mtime_ns, item->access, item->is_link,
+        item->is_new, copy_tree_file(self->plan, path), self->read_options,
+        .frontend = self->plan->frontend };
 
     if (item->size > BATCH_FILE_BYTES) {
-        get_alone(self, &file, &read);
+        get_alone(self, file);
         return;
     }
-    if (batch->count == batch->count_max || batch->bytes + read.length > BATCH_BYTES)
+    if (batch->count == BATCH_REQUESTS || batch->bytes + size > BATCH_BYTES)
         get_batch(self);
+    file.uri = view_dup(view_of(uri));
     file.target = copy_tree_file(self->plan, view_dup(view_of(path)));
-    read.uri = view_dup(view_of(uri));
-    read.bytes = memory_new(read.length + 1);
-    batch->files[batch->count] = file;
-    batch->reads[batch->count++] = read;
-    batch->bytes += read.length;
-}
-
-/* Create a directory in this parent, and open it.  The next sync covers the new name. */
-static int
-make_in(struct downloads *batch, int parent, const char *name, const struct copy_item *item,
-    const char *path)
-{
-    const int fd = access_make_directory(parent, name, path, item->mode | S_IRWXU, &item->access);
-
-    if (fd >= 0)
-        shared_sync_add(batch->sync, parent, &batch->sync_error);
-    return fd;
-}
-
-/* Create the missing top, and open it for all that follows. */
-static bool
-make_top(struct tree_copy *self, const struct copy_item *item)
-{
-    struct copy_plan *plan = self->plan;
-    char *above = memory_print("%s", plan->directory), *name = memory_print("%s", plan->directory);
-    const int parent = local_open_top(dirname(above));
-
-    if (parent >= 0) {
-        plan->top_fd = make_in(self->downloads, parent, basename(name), item, plan->directory);
-        close(parent);
-    }
-    free(above);
-    free(name);
-    return plan->top_fd >= 0;
+    file.tasks = batch->tasks;
+    file.read = file.frontend->past ? nullptr : &batch->reads[batch->count];
+    batch->files[batch->count] = (struct small_download){ .file = file };
+    batch->reads[batch->count++] =
+        (struct knarr_file){ file.uri, file.read ? memory_new(size + 1) : nullptr, .length = size };
+    batch->bytes += size;
 }
 
 /* Make the entry a real directory.  No later rename can replace a directory with a link. */
 static bool
 make_directory(struct tree_copy *self, const struct copy_item *item, struct tree_file file)
 {
-    const int parent = local_open_parent(file);
-    const char *name = local_name(file.below);
+    struct new_directory wanted = { file, .mode = item->mode, .access = item->access };
+    struct stat found;
     int fd;
 
-    if (parent < 0)
-        return false;
-    if (item->replaces_link && readlinkat(parent, name, &(char){ 0 }, 1) > 0)
-        unlinkat(parent, name, 0);
-    fd = make_in(self->downloads, parent, name, item, file.path);
-    close(parent);
-    return fd >= 0 && close(fd) == 0;
+    if (item->replaces_link && nofollow_stat(file.top_fd, file.below, &found) &&
+        S_ISLNK(found.st_mode))
+        local_remove(file);
+    fd = directory_make(&self->downloads->directories, &wanted);
+    if (!*item->path)
+        self->plan->top_fd = fd;
+    else if (fd >= 0)
+        close(fd);
+    return fd >= 0;
 }
 
 /* The user has chosen the top, so it need not have the stored owner, as long as nobody has planted it. */
@@ -619,8 +549,7 @@ get_directory(struct tree_copy *self, struct copy_item *item, const char *path, 
     item->is_failed = refuses_alias(self, item->is_new, path, uri);
     if (item->is_failed)
         return;
-    if (item->needs_copy &&
-        !(*item->path ? make_directory(self, item, file) : make_top(self, item))) {
+    if (item->needs_copy && !make_directory(self, item, file)) {
         copy_report_errno(self->plan, path, "made");
         item->is_failed = true;
         return;
@@ -635,21 +564,30 @@ get_directory(struct tree_copy *self, struct copy_item *item, const char *path, 
     item->is_exposed = is_exposed(item, file, !has_mode);
 }
 
-/*
- * Set the local mode, and the time of a directory.  A foreign directory refuses the time, which is
- * no error.
- */
+/* Set the local mode, except for the rights that we need until the end. */
 static void
 get_attributes(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
     const struct tree_file file = copy_tree_file(self->plan, path);
+    const mode_t needed = item->is_directory ? S_IRWXU : S_IRUSR;
+    const bool has_new_mode =
+        item->has_other_mode && access_set_existing(file, item->mode | needed, &item->access);
 
     (void) uri;
-    shared_sync_add_path(self->downloads->sync, file, &self->downloads->sync_error);
-    if (item->is_directory)
-        local_set_mtime(file, item->mtime_ns);
-    if (item->has_other_mode && !access_set_existing(file, item->mode, &item->access))
+    if (item->has_other_mode && !has_new_mode)
         copy_report_errno(self->plan, path, "given its mode");
+    directory_finish_later(&self->downloads->directories, file.below,
+        item->is_directory ? item->mtime_ns : 0, has_new_mode ? needed & ~item->mode : 0);
+}
+
+static void
+report_mode(void *context, const char *below, int error)
+{
+    struct copy_plan *plan = context;
+    AUTO_FREE char *path = copy_path(plan, &(struct copy_item){ .path = (char *) below });
+
+    errno = error;
+    copy_report_errno(plan, path, "given its mode");
 }
 
 /* Close an item to all but us, because its directory no longer protects it. */
@@ -735,18 +673,13 @@ tree_send(struct copy_plan *plan, const struct knarr_write_options *write_option
 void
 tree_fetch(struct copy_plan *plan, const struct knarr_read_options *read_options)
 {
-    struct downloads *batch = memory_new(sizeof *batch);
+    AUTO_FREE struct downloads *batch = memory_new(sizeof *batch);
 
-    batch->count_max = local_files_at_once(BATCH_REQUESTS);
-    batch->tasks = plan->frontend->past ? tasks_new(plan->knarr, NULL) : NULL;
-    batch->sync = shared_sync_new();
+    batch->directories.tasks = batch->tasks = tasks_new(plan->knarr, NULL);
     copy_items(&(
         struct tree_copy){ plan, &from_server, .read_options = read_options, .downloads = batch });
-    shared_sync_run(batch->sync);
-    errno = batch->sync_error;
+    errno = directories_finish(&batch->directories, plan->top_fd, report_mode, plan);
     if (errno)
         copy_report_errno(plan, plan->directory, "written");
-    shared_sync_free(&batch->sync);
     tasks_free(&batch->tasks);
-    free(batch);
 }

@@ -247,17 +247,6 @@ local_create_directory(int parent, const char *name, mode_t mode, bool *is_new)
 }
 
 int
-local_make_directory(int parent, const char *name, mode_t mode)
-{
-    bool is_new;
-    const int fd = local_create_directory(parent, name, mode, &is_new);
-
-    if (is_new)
-        local_keep_owner(fd, parent, NULL);
-    return fd;
-}
-
-int
 local_make_private_directory(int parent, const char *name, const struct stat *model)
 {
     bool is_new;
@@ -268,39 +257,14 @@ local_make_private_directory(int parent, const char *name, const struct stat *mo
     return fd;
 }
 
-/* Give a new link its time, its owner and its final name. Return 0 or an errno. */
-static int
-publish_link(int directory, const char *from, const char *to, uint64_t mtime_ns)
-{
-    const int fd = openat(directory, from, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    struct timespec times[2];
-    struct stat found;
-
-    if (fd >= 0 && fstat(fd, &found) == 0 && S_ISLNK(found.st_mode))
-        local_keep_owner(fd, directory, to);
-    if (fd >= 0)
-        close(fd);
-    utimensat(directory, from, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-    return renameat(directory, from, directory, to) == 0 ? 0 : errno;
-}
-
 int
-local_make_link(const char *target, struct tree_file link, uint64_t mtime_ns)
+local_remove(struct tree_file file)
 {
-    char *temporary = local_temporary_name("");
-    const int directory = local_open_parent(link);
-    int error = directory >= 0 && symlinkat(target, directory, temporary) == 0 ? 0 : errno;
+    const int parent = local_open_parent(file);
+    const int error = parent >= 0 && unlinkat(parent, local_name(file.below), 0) == 0 ? 0 : errno;
 
-    if (!error) {
-        interrupt_remove(directory, temporary);
-        error = publish_link(directory, temporary, local_name(link.below), mtime_ns);
-        if (error)
-            unlinkat(directory, temporary, 0);
-        interrupt_keep(temporary);
-    }
-    if (directory >= 0)
-        close(directory);
-    free(temporary);
+    if (parent >= 0)
+        close(parent);
     return error;
 }
 
@@ -320,6 +284,19 @@ local_is_link(const char *path)
     struct stat about;
 
     return lstat(path, &about) == 0 && S_ISLNK(about.st_mode);
+}
+
+ssize_t
+local_read_link(struct tree_file link, char target[PATH_MAX], struct stat *found)
+{
+    const int fd = nofollow_open(link.top_fd, link.below, O_PATH | O_NOFOLLOW);
+    ssize_t length;
+
+    if (fd < 0)
+        return -1;
+    length = fstat(fd, found) == 0 ? readlinkat(fd, "", target, PATH_MAX) : -1;
+    close(fd);
+    return length;
 }
 
 bool

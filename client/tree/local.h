@@ -10,6 +10,7 @@
 #include "client/knarr.h"
 
 #include <dirent.h>
+#include <limits.h>
 #include <sys/stat.h>
 
 /*
@@ -34,10 +35,7 @@ uint64_t local_mtime_ns(const struct stat *);
 /* Fill and return the argument of utimensat() for a modification time; 0: no change. */
 const struct timespec *local_times(uint64_t mtime_ns, struct timespec times[2]);
 
-/*
- * Writing. Root may write into a directory whose owner swaps any name for a link meanwhile. So we
- * never write by path: we open the entry's directory, and then use only its name.
- */
+/* The pieces from which the writer (writer.h) is made. */
 
 /*
  * Raise our limit of open files as far as we may, and return how many of the `wanted` files we can
@@ -78,12 +76,10 @@ void local_inherit_owners(bool);
  * be anybody's, and must not be given away.
  */
 int local_create_directory(int parent, const char *name, mode_t, bool *is_new);
-/* The same, with the owner that local_inherit_owners() has chosen. */
-int local_make_directory(int parent, const char *name, mode_t);
 /* Likewise one that is closed to all but us, or if we are root, to all but the model's owner. */
 int local_make_private_directory(int parent, const char *name, const struct stat *model);
-/* Replace a file or a link by a symbolic link in one step.  Return 0 or an errno. */
-int local_make_link(const char *target, struct tree_file, uint64_t mtime_ns);
+/* Remove a file or a link. Return 0 or an errno. */
+int local_remove(struct tree_file);
 
 /* Begin to list an open directory; or NULL. End with closedir(). */
 DIR *local_open_listing(int directory);
@@ -92,6 +88,8 @@ const char *local_next_name(DIR *);
 
 bool local_is_directory(const char *path); /* follows links */
 bool local_is_link(const char *path);
+/* Read the target and the status of a link, like readlink() and lstat(). */
+ssize_t local_read_link(struct tree_file, char target[PATH_MAX], struct stat *);
 bool local_is_same(const struct stat *, const struct stat *); /* the same inode */
 /* Return true if the path leads to an entry with another name: "a" for "A" on exFAT. */
 bool local_is_alias(const char *path);

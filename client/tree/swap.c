@@ -1,11 +1,9 @@
 #include "client/tree/swap.h"
 
-#include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
-#include "client/mirror/symlink.h"
 #include "client/tree/metadata/apply.h"
 #include "client/tree/shared_sync.h"
 
@@ -19,10 +17,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define REPLACED INTERNAL_PREFIX "/replaced"
 #define PARTIAL_SUFFIX ".part" /* of a temporary name that never belongs to an old file */
 
-enum { READ_BYTES = 1 << 16, DEPTH_MAX = PATH_MAX / 2 };
+enum { READ_BYTES = 1 << 16 };
 
 /* ---- hashes ---------------------------------------------------------------------------------- */
 
@@ -49,7 +46,7 @@ static bool
 hash_link(struct content_hash *sum, struct tree_file link, struct stat *found)
 {
     char target[PATH_MAX];
-    const ssize_t length = symlink_read(link, target, found);
+    const ssize_t length = local_read_link(link, target, found);
 
     if (length > 0)
         content_hash_add(sum, target, (size_t) length);
@@ -184,6 +181,27 @@ give_temporary_name(struct swap *self)
 
 /* ---- the new file ---------------------------------------------------------------------------- */
 
+static bool
+open_directory(struct swap *self, struct tree_file target, struct tasks *tasks)
+{
+    *self = (struct swap){ target, tasks, local_open_parent(target), .fd = -1 };
+    return check(self, self->directory >= 0);
+}
+
+static bool
+create_named(struct swap *self, const char *suffix)
+{
+    char *name = local_temporary_name(suffix);
+
+    self->fd = openat(self->directory, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (!check(self, self->fd >= 0)) {
+        free(name);
+        return false;
+    }
+    set_name(self, name);
+    return true;
+}
+
 /*
  * A file without a name leaves nothing behind after a kill. Where it needs one, our lock tells
  * swap_remove_leftovers() that we are still at work.
@@ -191,24 +209,19 @@ give_temporary_name(struct swap *self)
 bool
 swap_open(struct swap *self, struct tree_file target, struct tasks *tasks)
 {
-    char *name;
-
-    *self = (struct swap){ target, tasks, local_open_parent(target), .fd = -1 };
-    if (!check(self, self->directory >= 0))
+    if (!open_directory(self, target, tasks))
         return false;
     if (!disk_links_slowly(self->directory) && access("/proc/self/fd", X_OK) == 0)
         self->fd = openat(self->directory, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
-    if (self->fd >= 0)
-        return true;
-    name = local_temporary_name(PARTIAL_SUFFIX);
-    self->fd = openat(self->directory, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (!check(self, self->fd >= 0)) {
-        free(name);
-        return false;
-    }
-    set_name(self, name);
-    flock(self->fd, LOCK_EX | LOCK_NB);
-    return true;
+    if (self->fd < 0 && create_named(self, PARTIAL_SUFFIX))
+        flock(self->fd, LOCK_EX | LOCK_NB);
+    return self->fd >= 0;
+}
+
+bool
+swap_open_copy(struct swap *self, struct tree_file target, struct tasks *tasks)
+{
+    return open_directory(self, target, tasks) && create_named(self, "");
 }
 
 static void
@@ -248,47 +261,68 @@ swap_take(void *swap, const void *bytes, size_t length, uint64_t size)
     return check(self, disk_append_sparse(self->fd, bytes, length, offset) == 0);
 }
 
-/* Put a link in the place of the new file, which has its target. */
 static bool
-seal_link(struct swap *self, uint64_t mtime_ns)
+create_link(struct swap *self, const char *name, const char *target, uint64_t mtime_ns)
 {
-    char target[PATH_MAX] = "";
-    const bool is_valid = pread(self->fd, target, sizeof target - 1, 0) == self->written &&
-        strlen(target) == (size_t) self->written;
+    struct timespec times[2];
 
+    if (!check(self, symlinkat(target, self->directory, name) == 0))
+        return false;
+    utimensat(self->directory, name, local_times(mtime_ns, times), AT_SYMLINK_NOFOLLOW);
+    return true;
+}
+
+/* Read the whole file as the target of a link. False: see errno. */
+static bool
+read_link_target(int fd, char target[PATH_MAX])
+{
+    const ssize_t length = disk_read_all(fd, target, PATH_MAX, 0);
+
+    if (length < 0)
+        return false;
+    errno = EINVAL;
+    if (length == PATH_MAX)
+        return false;
+    target[length] = '\0';
+    return strlen(target) == (size_t) length;
+}
+
+/* Put a link in the place of the new file, which has its target, and open it with O_PATH; or -1. */
+static int
+turn_into_link(struct swap *self, uint64_t mtime_ns)
+{
+    char target[PATH_MAX];
+    int fd;
+
+    if (!check(self, read_link_target(self->fd, target)))
+        return -1;
     close_file(self);
     remove_name(self);
     set_name(self, local_temporary_name(""));
-    self->error = is_valid
-        ? local_make_link(target, (struct tree_file){ self->directory, self->name, "" }, mtime_ns)
-        : EINVAL;
-    return !self->error;
-}
-
-static bool
-give_link_owners(struct swap *self, const struct metadata *metadata, unsigned *shortfalls)
-{
-    const int fd = openat(self->directory, self->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-
-    if (!check(self, fd >= 0))
-        return false;
-    self->error = metadata_apply(metadata, fd, true, shortfalls);
-    close(fd);
-    return !self->error;
+    if (!create_link(self, self->name, target, mtime_ns))
+        return -1;
+    fd = openat(self->directory, self->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    check(self, fd >= 0);
+    return fd;
 }
 
 bool
 swap_seal(struct swap *self, const struct metadata *metadata, uint64_t mtime_ns,
     unsigned *shortfalls)
 {
+    const bool is_link = S_ISLNK(metadata->mode);
+    const int fd = is_link ? turn_into_link(self, mtime_ns) : self->fd;
     struct timespec times[2];
 
-    if (S_ISLNK(metadata->mode))
-        return seal_link(self, mtime_ns) && give_link_owners(self, metadata, shortfalls);
-    futimens(self->fd, local_times(mtime_ns, times));
-    self->error = metadata_apply(metadata, self->fd, true, shortfalls);
-    if (!self->error)
-        self->error = tasks_sync(self->tasks, self->fd);
+    if (fd < 0)
+        return false;
+    if (!is_link)
+        futimens(fd, local_times(mtime_ns, times));
+    self->error = metadata_apply(metadata, fd, true, shortfalls);
+    if (is_link)
+        close(fd);
+    else if (!self->error)
+        self->error = tasks_sync(self->tasks, fd);
     return !self->error;
 }
 
@@ -315,14 +349,14 @@ is_foreign(int directory, const struct stat *base)
 }
 
 /*
- * Create the directories of a relative path below REPLACED, and open the last. Closes `directory`.
- * In a shared directory, anybody may have made REPLACED itself. So what we make goes to the owner of
- * `directory`, and we enter nobody else's directory below REPLACED.
+ * Create the directories of a relative path below SWAP_REPLACED, and open the last. Closes `directory`.
+ * In a shared directory, anybody may have made SWAP_REPLACED itself. So what we make goes to the owner of
+ * `directory`, and we enter nobody else's directory below SWAP_REPLACED.
  */
 static int
 make_parents(struct tasks *tasks, int directory, const char *path)
 {
-    const char *const below_replaced = path + strlen(REPLACED);
+    const char *const below_replaced = path + strlen(SWAP_REPLACED);
     struct stat base = { .st_uid = geteuid(), .st_gid = getegid() };
 
     if (directory >= 0)
@@ -415,7 +449,7 @@ move_below(struct swap *self, const char *rest, struct existing_entry *existing)
     const struct tree_file entry = self->target;
     const size_t length = (size_t) (rest - entry.below); /* with the slash */
     char *base = memory_copy(entry.below, length > 0 ? length - 1 : 0);
-    char *path = memory_print(REPLACED "/%s/%s", existing->time, rest);
+    char *path = memory_print(SWAP_REPLACED "/%s/%s", existing->time, rest);
     const int aside = make_parents(self->tasks, open_base(entry, base, self->directory), path);
     int error = aside < 0 ? errno : tasks_sync(self->tasks, aside);
     bool has_moved = false;
@@ -531,6 +565,95 @@ swap_publish(struct swap *self, struct existing_entry *existing)
     return !self->error;
 }
 
+/* ---- a copy ---------------------------------------------------------------------------------- */
+
+static bool
+seal_copied_link(struct swap *self, uint64_t mtime_ns)
+{
+    const int fd = turn_into_link(self, mtime_ns);
+    struct stat found;
+
+    if (fd < 0)
+        return false;
+    if (fstat(fd, &found) == 0 && S_ISLNK(found.st_mode))
+        local_keep_owner(fd, self->directory, local_name(self->target.below));
+    close(fd);
+    if (self->tasks) /* a link has no content to sync, but must not overtake the files of its batch */
+        self->error = tasks_sync(self->tasks, self->directory);
+    return !self->error;
+}
+
+/* A network file system may report a failed write only at close(). A refused time is no error. */
+bool
+swap_seal_copy(struct swap *self, mode_t mode, const struct stored_access *access,
+    uint64_t mtime_ns)
+{
+    const int fd = self->fd;
+    struct timespec times[2];
+
+    if (S_ISLNK(mode))
+        return seal_copied_link(self, mtime_ns);
+    futimens(fd, local_times(mtime_ns, times));
+    if (check(self, access_set_replacement(fd, self->directory, self->target, mode, access)))
+        self->error = tasks_sync(self->tasks, fd);
+    self->fd = -1;
+    return check(self, close(fd) == 0) && !self->error;
+}
+
+/* Many FUSE file systems ignore the sync of a directory, but that of the file covers its name. */
+bool
+swap_publish_copy(struct swap *self, bool may_replace)
+{
+    const char *name = local_name(self->target.below);
+
+    self->is_published = check(self,
+        may_replace ? renameat(self->directory, self->name, self->directory, name) == 0
+                    : give_name(self, self->directory, name));
+    if (!self->is_published)
+        return false;
+    set_name(self, nullptr);
+    if (!disk_is_native(self->directory))
+        self->fd = nofollow_open_file(self->directory, name);
+    if (self->fd >= 0)
+        tasks_sync_later(self->tasks, self->fd, &self->error);
+    errno = tasks_sync(self->tasks, self->directory);
+    return check(self, errno == 0) && !self->error;
+}
+
+/* ---- a file that is on the disk already ------------------------------------------------------ */
+
+int
+swap_link_from(struct tree_file source, struct tree_file target, uint64_t mtime_ns)
+{
+    [[gnu::cleanup(swap_close)]] struct swap self = {};
+    char text[PATH_MAX];
+
+    if (!open_directory(&self, target, nullptr))
+        return self.error;
+    self.fd = nofollow_open_file(source.top_fd, source.below);
+    if (check(&self, self.fd >= 0 && read_link_target(self.fd, text)))
+        create_link(&self, local_name(target.below), text, mtime_ns);
+    return self.error;
+}
+
+/* The file has got its group, and perhaps an ACL, from the directory in which it was made. */
+int
+swap_move_from(struct tree_file source, struct tree_file target, const struct stored_access *access)
+{
+    [[gnu::cleanup(swap_close)]] struct swap self = {};
+    struct stat found;
+
+    if (!open_directory(&self, target, nullptr))
+        return self.error;
+    self.fd = nofollow_open(source.top_fd, source.below, O_PATH);
+    if (self.fd >= 0 && fstat(self.fd, &found) == 0)
+        access_set_new(self.fd, found.st_mode & ACCESSPERMS, access);
+    close_file(&self);
+    check(&self,
+        rename_to_free_name(source.top_fd, source.below, self.directory, local_name(target.below)));
+    return self.error;
+}
+
 /* ---- taking away ----------------------------------------------------------------------------- */
 
 static bool
@@ -565,92 +688,11 @@ take_away(struct swap *self, struct existing_entry *existing)
 int
 swap_take_away(struct tree_file entry, struct existing_entry *existing, struct tasks *tasks)
 {
-    struct swap self = { entry, tasks, .fd = -1, .defers_interrupts = true };
+    [[gnu::cleanup(swap_close)]] struct swap self = {};
 
+    if (!open_directory(&self, entry, tasks))
+        return self.error;
+    self.defers_interrupts = true;
     interrupt_defer(true);
-    self.directory = local_open_parent(entry);
-    if (check(&self, self.directory >= 0) && take_away(&self, existing))
-        self.error = tasks_sync(tasks, self.directory);
-    swap_close(&self);
-    return self.error;
-}
-
-/* ---- giving up ------------------------------------------------------------------------------- */
-
-/* A bind mount has the device of its source, so only the number of its mount tells it apart. */
-static bool
-is_same_mount(int one, int other)
-{
-    struct statx first = {}, second = {};
-
-    return statx(one, "", AT_EMPTY_PATH, STATX_MNT_ID, &first) == 0 &&
-        statx(other, "", AT_EMPTY_PATH, STATX_MNT_ID, &second) == 0 &&
-        first.stx_dev_major == second.stx_dev_major &&
-        first.stx_dev_minor == second.stx_dev_minor && first.stx_mnt_id == second.stx_mnt_id;
-}
-
-static int delete_entry(int directory, const char *name, unsigned depth);
-
-/* Delete all that we can, and return the first errno, or 0. */
-static int
-delete_entries(int directory, unsigned depth)
-{
-    DIR *stream = local_open_listing(directory);
-    int error = stream ? 0 : errno;
-
-    for (const char *name; (name = local_next_name(stream));) {
-        const int failure = delete_entry(directory, name, depth);
-
-        error = error ? error : failure;
-    }
-    if (stream)
-        closedir(stream);
-    return error;
-}
-
-static int
-delete_entry(int directory, const char *name, unsigned depth)
-{
-    int fd, error;
-
-    if (unlinkat(directory, name, 0) == 0 || errno == ENOENT)
-        return 0;
-    if (errno != EISDIR)
-        return errno;
-    if (depth == DEPTH_MAX)
-        return ENAMETOOLONG;
-    fd = nofollow_open(directory, name, O_PATH | O_DIRECTORY);
-    if (fd < 0)
-        return errno == ENOENT ? 0 : errno;
-    error = is_same_mount(directory, fd) ? delete_entries(fd, depth + 1) : EXDEV;
-    close(fd);
-    if (!error && unlinkat(directory, name, AT_REMOVEDIR) != 0 && errno != ENOENT)
-        return errno;
-    return error;
-}
-
-/* Return true for ".knarr/replaced/TIME", at the top or below it. */
-static bool
-is_time_directory(const char *below)
-{
-    const char *time = local_name(below);
-    AUTO_FREE char *parent = memory_print("/%.*s", (int) (time - below), below);
-    const size_t length = strlen(parent), end = strlen("/" REPLACED "/");
-
-    return length >= end && strcmp(parent + length - end, "/" REPLACED "/") == 0 && *time != '.';
-}
-
-int
-swap_give_up(int top_fd, const char *below)
-{
-    int parent, error;
-
-    if (!is_time_directory(below))
-        return EINVAL;
-    parent = local_open_parent((struct tree_file){ .top_fd = top_fd, .below = below });
-    if (parent < 0)
-        return errno == ENOENT ? 0 : errno;
-    error = delete_entry(parent, local_name(below), 0);
-    close(parent);
-    return error;
+    return take_away(&self, existing) ? tasks_sync(tasks, self.directory) : self.error;
 }

@@ -2,9 +2,10 @@
 #define CLIENT_TREE_SWAP_H
 
 /*
- * swap - puts a restored file into a watched folder, in which people may be working, and destroys
- * nothing. `knarr restore` calls swap_open(), swap_take(), swap_seal(), swap_publish() and
- * swap_close(), in this order.
+ * swap - puts one file or link into a user's tree (writer.h).
+ *
+ * A restore writes into a watched folder, in which people may be working, and destroys nothing. It
+ * calls swap_open(), swap_take(), swap_seal(), swap_publish() and swap_close(), in this order.
  *
  * The new file is complete and synced before it gets its name, and a rename never replaces anything.
  * What happens to an entry that has that name depends on whether its content is safe elsewhere:
@@ -20,13 +21,21 @@
  * The watcher leaves out every directory called .knarr, and our temporary files. No symbolic link
  * below the top of the folder is followed.
  *
- * All steps run in a task (tasks.h), so that many files share each of their syncs.
+ * A *copy*, as `get` makes it, takes the same steps with the functions that end in _copy. Like cp, it
+ * replaces what has its name, and keeps the owner of that.
+ *
+ * The steps run in a task (tasks.h), so that many files share each of their syncs. A copy may also
+ * run alone, with nullptr for the tasks.
  */
 
 #include "base/content_hash.h"
+#include "base/names/path.h"
 #include "client/tree/local.h"
+#include "client/tree/metadata/access.h"
 #include "client/tree/metadata/metadata.h"
 #include "client/tree/tasks.h"
+
+#define SWAP_REPLACED INTERNAL_PREFIX "/replaced"
 
 /* The entry that already has the target's name, as it was before we read it. */
 struct existing_entry {
@@ -64,6 +73,18 @@ bool swap_seal(struct swap *, const struct metadata *, uint64_t mtime_ns, unsign
 /* Give the new file its name, durably. Without an existing entry, the name must be free. */
 bool swap_publish(struct swap *, struct existing_entry *);
 void swap_close(struct swap *);
+
+bool swap_open_copy(struct swap *, struct tree_file target, struct tasks *);
+/* With S_IFLNK as the mode, the file becomes a link. With an `mtime_ns` of 0, its time is now. */
+bool swap_seal_copy(struct swap *, mode_t, const struct stored_access *, uint64_t mtime_ns);
+bool swap_publish_copy(struct swap *, bool may_replace);
+
+/*
+ * Give a free name to a complete file of ours on the same disk, or to a link whose target is that file's
+ * content. The caller syncs. Return 0 or an errno.
+ */
+int swap_move_from(struct tree_file source, struct tree_file target, const struct stored_access *);
+int swap_link_from(struct tree_file source, struct tree_file target, uint64_t mtime_ns);
 
 /*
  * Remove the unfinished files of a killed restore from the target's directory. There can be some

@@ -177,9 +177,11 @@ step_aside(struct tasks *self, enum task_state state)
 int
 tasks_sync(struct tasks *self, int fd)
 {
-    struct task *task = self->running;
+    struct task *task = self ? self->running : nullptr;
     int error;
 
+    if (!task)
+        return shared_sync_alone(fd);
     tasks_sync_later(self, fd, NULL);
     step_aside(self, AWAITS_SYNC);
     error = task->sync_error;
@@ -190,8 +192,11 @@ tasks_sync(struct tasks *self, int fd)
 void
 tasks_sync_later(struct tasks *self, int fd, int *error)
 {
-    assert(self->running);
-    shared_sync_add(self->sync, fd, error ? error : &self->running->sync_error);
+    assert(error || self->running);
+    if (self)
+        shared_sync_add(self->sync, fd, error ? error : &self->running->sync_error);
+    else if (!*error)
+        *error = shared_sync_alone(fd);
 }
 
 void

@@ -3,7 +3,7 @@
 
 /*
  * tasks - works on many files at once, although the code for each file is an ordinary sequence of
- * calls that wait. `restore` and `get -r --at` use it.
+ * calls that wait. `restore` and `get -r` use it.
  *
  * Each task has a fiber (base/system/fiber.h), and borrows connections to the server. Whenever it
  * has to wait, another task goes on. All of them run in the caller's thread, and so need no locks.
@@ -33,13 +33,16 @@ void tasks_free(struct tasks **); /* after the last tasks_run() */
 void tasks_add(struct tasks *, const char *path, uint64_t bytes, task_run *, void *arg);
 void tasks_run(struct tasks *);
 
-/* The following calls are for the running task, and only between two of its requests. */
+/*
+ * The following calls are for the running task, and only between two of its requests. With nullptr for
+ * the tasks, they sync at once.
+ */
 
 /* Make a file or a directory durable. Return 0 or an errno. */
 int tasks_sync(struct tasks *, int fd);
 /*
  * Let the batch's next sync cover this one, too. A failure sets `*error`, which must outlive the
- * task; with NULL, the task's next tasks_sync() returns it.
+ * task; with NULL, the task's next tasks_sync() returns it. With `error`, you may call this between tasks.
  */
 void tasks_sync_later(struct tasks *, int fd, int *error);
 /*

@@ -29,6 +29,13 @@ only cli client transport actors conf backends base
     --exclude-dir=mirror --exclude-dir=restore --exclude-dir=tree || status=1
 ! grep -rnE '#include "client/(mirror|restore|tree)/' gateway || status=1
 
+# One writer puts files into a user's tree, and it knows none of its callers.
+! grep -rnE '#include "client/(mirror|restore)/' client/tree || status=1
+! grep -rnsE '\b(mkdirat|renameat2?|symlinkat|utimensat|futimens|f?chmod(at)?)\(' client/restore \
+    client/mirror/local_target.c client/mirror/tree_copy.c \
+    cli/commands/restore cli/commands/get.c cli/commands/recover/tree.c \
+    cli/commands/backup/rescue.c | grep . || status=1
+
 # Only the policy matches a rule, and the router does not even ask.
 ! grep -rn 'policies_match' actors cli client gateway | grep -v '^actors/policy/' || status=1
 ! grep -rn '#include "actors/policy/' actors/router || status=1

@@ -23,8 +23,8 @@
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "client/mirror/local_target.h"
-#include "client/mirror/symlink.h"
 #include "client/pages.h"
+#include "client/tree/symlink.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -38,6 +38,7 @@
 #define DAMAGED_DIRECTORY "damaged"
 
 static int is_forced;
+static const struct stored_access anybody = { ACCESS_ANYBODY, .group = ACCESS_UNSTATED };
 
 struct rescue {
     struct call *call;
@@ -118,43 +119,21 @@ is_inside_place(const char *path)
 static int
 create_top(const char *path)
 {
-    char *head = view_dup(view_of(path)), *tail = view_dup(view_of(path));
-    const char *name = basename(tail);
-    const int parent = local_open_top(dirname(head));
-    int top = -1;
+    struct new_directory wanted = { { -1, "", path }, .mode = S_IRWXU, .access = anybody };
+    const int parent = directory_open_parent(wanted.file);
+    int fd, top;
 
-    if (parent >= 0 && mkdirat(parent, name, 0700) == 0)
-        top = nofollow_open(parent, name, O_RDONLY | O_DIRECTORY);
-    if (top >= 0 && belongs_to_sudo_user(parent)) {
-        local_inherit_owners(true);
-        local_keep_owner(top, parent, ".");
-    }
-    if (parent >= 0)
-        close(parent);
-    free(head);
-    free(tail);
+    if (parent < 0)
+        return -1;
+    local_inherit_owners(belongs_to_sudo_user(parent));
+    fd = directory_make_in(&(struct directories){}, parent, &wanted);
+    close(parent);
+    if (fd < 0)
+        return -1;
+    errno = EEXIST;
+    top = wanted.is_new ? nofollow_open(fd, "", O_RDONLY | O_DIRECTORY) : -1;
+    close(fd);
     return top;
-}
-
-/* Create the file's directories. Returns 0 or an errno. A disk may take two names for the same. */
-static int
-make_way(struct tree_file file)
-{
-    char *names = view_dup(view_of(file.below)), *rest = names;
-    int directory = dup(file.top_fd), error;
-    struct stat status;
-
-    while (directory >= 0 && strchr(rest, '/')) {
-        const int parent = directory;
-
-        directory = local_make_directory(parent, strsep(&rest, "/"), 0777);
-        close(parent);
-    }
-    error = directory < 0 ? errno : nofollow_stat(directory, rest, &status) ? EEXIST : 0;
-    if (directory >= 0)
-        close(directory);
-    free(names);
-    return error;
 }
 
 /*
@@ -172,8 +151,10 @@ choose_target(const struct rescue *self, const char *below, const char *origin,
         int error;
 
         *target = (struct tree_file){ self->top, shown + strlen(self->directory) + 1, shown };
-        error = make_way(*target);
-        if ((error != EEXIST && error != ENOTDIR) || tries == self->count)
+        error = directory_make_parents(*target, ACCESSPERMS, ACCESSPERMS);
+        if (!error && nofollow_stat(self->top, target->below, &(struct stat){}))
+            error = EEXIST; /* or the disk takes two names for the same */
+        if ((error != EEXIST && error != ENOTDIR && error != ELOOP) || tries == self->count)
             return error;
         snprintf(number, sizeof number, "/%u", tries + 1);
         free(shown);
@@ -191,23 +172,23 @@ download(const struct rescue *self, const struct knarr_entry *entry,
     struct knarr *knarr = self->call->knarr;
     struct progress progress = { .label = NULL };
     const struct frontend frontend = terminal_frontend(&progress);
-    const struct stored_access access = { ACCESS_ANYBODY, .group = ACCESS_UNSTATED };
-    struct tree_file target;
-    const int error = choose_target(self, below, path_origin(entry->uri), &target);
+    struct target_file file = { entry->uri, entry->mode, entry->mtime_ns, anybody,
+        symlink_is_marked(entry), .read_options = &from_place, .frontend = &frontend };
+    const int error = choose_target(self, below, path_origin(entry->uri), &file.target);
 
     knarr_result_clear(result);
     if (error) {
-        local_refuse(result, target.path, "written", error);
-    } else if (!symlink_is_marked(entry) ||
-        symlink_get(knarr, self->backup, entry, target, &frontend, result) != KNARR_DONE) {
-        knarr_result_clear(result); /* a disk without links gets a file with the link's target */
+        local_refuse(result, file.target.path, "written", error);
+    } else if (!file.is_link || target_copy(knarr, &file, result) != KNARR_DONE) {
+        knarr_result_clear(result);
+        file.is_link = false; /* a disk without links gets a file with the link's target */
         progress_begin(&progress, local_name(entry->uri), entry->size);
-        target_copy(knarr, entry, &access, target, &from_place, &frontend, result);
+        target_copy(knarr, &file, result);
         progress_end(&progress);
     }
     if (result->outcome == KNARR_DONE)
-        text_line(stdout, "%s", target.path);
-    free((char *) target.path);
+        text_line(stdout, "%s", file.target.path);
+    free((char *) file.target.path);
 }
 
 static enum exit_code

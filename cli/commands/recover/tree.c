@@ -14,49 +14,34 @@
 
 #include "actors/catalog/catalog.h"
 #include "base/attributes.h"
+#include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/names/object.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "base/system/fiber.h"
+#include "base/system/nofollow.h"
 #include "base/system/rights.h"
-#include "client/mirror/symlink.h"
-#include "client/tree/metadata/access.h"
+#include "client/tree/symlink.h"
+#include "client/tree/writer.h"
 #include "conf/places.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <unistd.h>
-#include <utlist.h>
 
 enum { PIECE_BYTES = 1 << 20 };
-
-/* A directory that gets its mode and time once everything below it is there. */
-struct pending {
-    struct pending *next;
-    char *path;
-    uint32_t mode;
-    struct stored_access access;
-    uint64_t mtime_ns;
-};
 
 struct tree {
     const char *top;
     int top_fd, primary_fd;
     struct catalog *delivered, *recovered;
-    struct pending *pending; /* children first */
+    struct directories directories;
     bool has_all;
     bool folds_case; /* as exFAT does */
     bool is_public;  /* we could not close `top` to other users */
-};
-
-/* An entry of the user's tree. */
-struct spot {
-    int parent; /* -1: see errno */
-    char *path;
-    const char *name;
 };
 
 enum outcome
@@ -104,81 +89,45 @@ add_local_name(struct bytes *local, struct view path)
     free(copy);
 }
 
-/* Return the mode for a directory. If the top stays open to other users, the accounts keep them out. */
-static mode_t
-directory_mode(const struct tree *self, const char *path, mode_t wanted)
+/* Return the entry of the user's tree for a row's path. Declare the result with AUTO_FILE. */
+static struct tree_file
+locate(const struct tree *self, const char *path)
 {
-    const bool is_account = strchr(path, '/') == strrchr(path, '/');
-
-    return self->is_public && is_account ? wanted & S_IRWXU : wanted;
-}
-
-/* Open the directory, and make it first if it is missing. A parent may have no row. */
-static int
-open_or_make(const struct tree *self, char *path)
-{
-    int fd = disk->openat(self->top_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0), parent;
-    char *slash = strrchr(path, '/');
-
-    if (fd >= 0 || errno != ENOENT || !slash)
-        return fd;
-    *slash = '\0';
-    parent = open_or_make(self, path);
-    *slash = '/';
-    if (parent < 0)
-        return -1;
-    disk->mkdirat(parent, slash + 1, directory_mode(self, path, 0755));
-    disk->close(parent);
-    return disk->openat(self->top_fd, path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
-}
-
-static struct spot
-spot_open(const struct tree *self, const char *path, bool makes_parents)
-{
-    struct bytes local = { NULL, 0, 0 };
+    struct bytes local = {};
     struct view rest = view_of(path), part;
-    struct spot spot;
-    char *slash;
+    char *whole;
 
-    bytes_add_text(&local, ".");
+    bytes_add_text(&local, self->top);
     while (path_next(&rest, &part))
         add_local_name(&local, (struct view){ path, (size_t) (part.at - path) + part.length });
-    spot.path = view_dup(bytes_view(&local));
+    whole = view_dup(bytes_view(&local));
     bytes_free(&local);
-    slash = strrchr(spot.path, '/');
-    spot.name = slash + 1;
-    *slash = '\0';
-    spot.parent = makes_parents
-        ? open_or_make(self, spot.path)
-        : disk->openat(self->top_fd, spot.path, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
-    *slash = '/';
-    return spot;
+    return (struct tree_file){ self->top_fd, whole + strlen(self->top) + 1, whole };
+}
+
+#define AUTO_FILE [[gnu::cleanup(forget)]] const struct tree_file
+
+static void
+forget(const struct tree_file *file)
+{
+    free((char *) file->path);
 }
 
 static void
-spot_close(struct spot *self)
+warn(const char *path, const char *text, int error)
 {
-    if (self->parent >= 0)
-        disk->close(self->parent);
-    free(self->path);
-}
+    AUTO_FREE char *shown = view_dup(view_of(path));
 
-static void
-warn(const struct tree *self, const struct spot *spot, const char *text, int error)
-{
-    char *path = memory_print("%s%s", self->top, spot->path + 1);
-
-    utf8_make_printable(path);
-    fprintf(stderr, "knarr recover: %s %s%s\n", path, text, error ? strerror(error) : "");
-    free(path);
+    utf8_make_printable(shown);
+    fprintf(stderr, "knarr recover: %s %s%s\n", shown, text, error ? strerror(error) : "");
 }
 
 /* ---- what is there already ----------------------------------------------------------------- */
 
 static bool
-hash_file(const struct spot *spot, struct fiber *fiber, uint8_t hash[CONTENT_HASH_BYTES])
+hash_file(struct tree_file file, struct fiber *fiber, uint8_t hash[CONTENT_HASH_BYTES])
 {
-    const int fd = disk->openat(spot->parent, spot->name, O_RDONLY | O_NONBLOCK | O_CLOEXEC, 0);
+    const int fd = nofollow_open_file(file.top_fd, file.below);
     struct content_hash *state = content_hash_new();
     char *piece = memory_new(PIECE_BYTES);
     ssize_t got = fd < 0 ? -1 : PIECE_BYTES;
@@ -200,7 +149,7 @@ hash_file(const struct spot *spot, struct fiber *fiber, uint8_t hash[CONTENT_HAS
 
 /* If the mode of a file that we delivered keeps us out, we go by its size and time. */
 static bool
-examine(const struct tree *self, const struct spot *spot, const char *path, struct fiber *fiber,
+examine(const struct tree *self, struct tree_file file, const char *path, struct fiber *fiber,
     struct present_file *present)
 {
     char target[PATH_MAX];
@@ -210,12 +159,12 @@ examine(const struct tree *self, const struct spot *spot, const char *path, stru
     bool has_record, is_unreadable;
 
     *present = (struct present_file){ .is_ours = false };
-    if (spot->parent < 0 || disk->statat(spot->parent, spot->name, &found) != 0)
-        return errno == ENOTDIR || errno == ELOOP;
-    length = readlinkat(spot->parent, spot->name, target, sizeof target);
+    if (!nofollow_stat(file.top_fd, file.below, &found))
+        return errno == ENOTDIR;
+    length = S_ISLNK(found.st_mode) ? local_read_link(file, target, &found) : -1;
     if (length >= 0)
         content_hash_of((struct view){ target, (size_t) length }, present->hash);
-    is_unreadable = S_ISREG(found.st_mode) && !hash_file(spot, fiber, present->hash);
+    is_unreadable = S_ISREG(found.st_mode) && !hash_file(file, fiber, present->hash);
     has_record = catalog_row_get(self->delivered, path, &record);
     present->size = (uint64_t) found.st_size;
     if (is_unreadable && has_record && record.size == present->size &&
@@ -229,18 +178,15 @@ examine(const struct tree *self, const struct spot *spot, const char *path, stru
 bool
 tree_find(void *tree, struct fiber *fiber, const char *path, struct present_file *present)
 {
-    struct spot spot = spot_open(tree, path, false);
-    const bool is_there = examine(tree, &spot, path, fiber, present);
+    AUTO_FILE file = locate(tree, path);
 
-    spot_close(&spot);
-    return is_there;
+    return examine(tree, file, path, fiber, present);
 }
 
 static bool
-is_other_name(void *spot, int directory, const char *name)
+is_other_name(void *wanted, int, const char *name)
 {
-    (void) directory;
-    return strcmp(name, ((const struct spot *) spot)->name) != 0;
+    return strcmp(name, wanted) != 0;
 }
 
 /* A name collides if it leads to a file, although its directory does not list it. */
@@ -249,112 +195,47 @@ tree_collides(void *tree, const char *path)
 {
     const struct tree *self = tree;
     struct catalog_row record;
-    struct stat found;
-    struct spot spot;
-    char *parent;
-    bool collides;
 
     if (!self->folds_case || !path[1] || catalog_row_get(self->delivered, path, &record))
         return false;
-    spot = spot_open(self, path, false);
-    collides = spot.parent >= 0 && disk->statat(spot.parent, spot.name, &found) == 0 &&
-        files_each(spot.parent, is_other_name, &spot);
-    spot_close(&spot);
-    parent = view_dup(path_parent(view_of(path)));
-    collides = collides || tree_collides(tree, parent);
-    free(parent);
-    return collides;
+    AUTO_FILE file = locate(self, path);
+    AUTO_FREE char *parent = view_dup(path_parent(view_of(path)));
+    const int directory = local_open_parent(file);
+    const bool collides = directory >= 0 &&
+        nofollow_stat(file.top_fd, file.below, &(struct stat){}) &&
+        files_each(directory, is_other_name, (char *) local_name(file.below));
+
+    if (directory >= 0)
+        close(directory);
+    return collides || tree_collides(tree, parent);
 }
 
 /* ---- the delivery. A function that returns an int gives 0 or an errno ---------------------- */
 
-/* An account is never a link, because the command keeps its own files beside the accounts. */
-static bool
-is_link(const struct catalog_row *row)
-{
-    char *attributes = view_dup(row->attributes);
-    const bool is = attributes_get(attributes, SYMLINK_MARK).at && strchr(row->path + 1, '/');
-
-    free(attributes);
-    return is;
-}
-
+/*
+ * An account is never a link, because the command keeps its own files beside the accounts. A link that
+ * this disk cannot store becomes a file with its target.
+ */
 static int
-make_link(const struct tree *self, const struct catalog_row *row, const struct spot *spot)
+place_file(struct tree *self, const struct catalog_row *row, struct tree_file file)
 {
-    const int fd = disk->openat(self->primary_fd, row->path + 1, O_RDONLY | O_CLOEXEC, 0);
-    char target[PATH_MAX];
-    const ssize_t length = fd < 0 ? -1 : disk_read_all(fd, target, sizeof target, 0);
-    const int error = errno;
-    struct timespec times[2];
-
-    if (fd >= 0)
-        disk->close(fd);
-    if (length < 0)
-        return error;
-    if (length == sizeof target || memchr(target, '\0', (size_t) length))
-        return EINVAL;
-    target[length] = '\0';
-    if (symlinkat(target, spot->parent, spot->name) != 0)
-        return errno;
-    utimensat(spot->parent, spot->name, local_times(row->mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-    return 0;
-}
-
-static struct stored_access
-access_of(const struct catalog_row *row)
-{
-    char *attributes = view_dup(row->attributes);
+    AUTO_FREE char *attributes = view_dup(row->attributes);
     const struct stored_access access = access_parse(attributes);
+    const struct tree_file source = { self->primary_fd, row->path + 1, row->path };
 
-    free(attributes);
-    return access;
-}
+    if (attributes_get(attributes, SYMLINK_MARK).at && strchr(file.below, '/')) {
+        const int error = swap_link_from(source, file, row->mtime_ns);
 
-/* The file has got its group, and perhaps an ACL, from the user's directory. */
-static void
-narrow_file(const struct tree *self, const struct catalog_row *row)
-{
-    const int fd = disk->openat(self->primary_fd, row->path + 1, O_PATH | O_CLOEXEC, 0);
-    const struct stored_access access = access_of(row);
-    struct stat found;
-
-    if (fd < 0)
-        return;
-    if (disk->stat(fd, &found) == 0)
-        access_set_new(fd, found.st_mode & 0777, &access);
-    disk->close(fd);
-}
-
-/* Network and FUSE file systems may not know RENAME_NOREPLACE. The caller has just looked. */
-static int
-move_file(const struct tree *self, const struct catalog_row *row, const struct spot *spot)
-{
-    const char *from = row->path + 1;
-
-    narrow_file(self, row);
-    if (renameat2(self->primary_fd, from, spot->parent, spot->name, RENAME_NOREPLACE) == 0)
-        return 0;
-    return errno == EINVAL && renameat(self->primary_fd, from, spot->parent, spot->name) == 0
-        ? 0
-        : errno;
-}
-
-/* A link that this disk cannot store becomes a file with its target. */
-static int
-place_file(struct tree *self, const struct catalog_row *row, const struct spot *spot)
-{
-    const int error = is_link(row) ? make_link(self, row, spot) : 0;
-
-    if (error) {
-        warn(self, spot, "cannot be made a symbolic link: ", error);
+        if (!error)
+            return 0;
+        warn(file.path, "cannot be made a symbolic link: ", error);
         self->has_all = false;
     }
-    return is_link(row) && !error ? 0 : move_file(self, row, spot);
+    return swap_move_from(source, file, &access);
 }
 
 static int
-deliver_file(struct tree *self, const struct catalog_row *row, const struct spot *spot)
+deliver_file(struct tree *self, const struct catalog_row *row, struct tree_file file)
 {
     struct catalog_row record = *row;
     struct present_file present;
@@ -363,109 +244,89 @@ deliver_file(struct tree *self, const struct catalog_row *row, const struct spot
 
     if (disk->statat(self->primary_fd, row->path + 1, &found) != 0 || !S_ISREG(found.st_mode))
         return 0; /* the recovery has found the file in place */
-    if (examine(self, spot, row->path, NULL, &present)) {
+    if (examine(self, file, row->path, NULL, &present)) {
         if (memcmp(present.hash, row->hash, CONTENT_HASH_BYTES) == 0)
             return 0;
-        if (!present.is_ours || unlinkat(spot->parent, spot->name, 0) != 0)
+        if (!present.is_ours || local_remove(file) != 0)
             return EEXIST;
     }
-    error = place_file(self, row, spot);
+    error = place_file(self, row, file);
     record.position = 0;
     if (!error)
         catalog_row_put(self->delivered, &record);
     return error;
 }
 
-static void
-set_mode(const struct spot *directory, uint32_t mode, const struct stored_access *access)
+/* Return the mode for an account. If the top stays open to other users, the accounts keep them out. */
+static mode_t
+account_mode(const struct tree *self, mode_t wanted)
 {
-    const int fd =
-        disk->openat(directory->parent, directory->name, O_PATH | O_DIRECTORY | O_CLOEXEC, 0);
-
-    if (fd >= 0) {
-        access_set_new(fd, mode, access);
-        disk->close(fd);
-    }
+    return self->is_public ? wanted & S_IRWXU : wanted;
 }
 
+/* A disk without modes or times refuses both, and that costs no file. */
 static int
-deliver_directory(struct tree *self, const struct catalog_row *row, const struct spot *spot)
+deliver_directory(struct tree *self, const struct catalog_row *row, struct tree_file file)
 {
-    const struct stored_access access = access_of(row);
-    struct pending *pending;
-    struct stat found;
+    AUTO_FREE char *attributes = view_dup(row->attributes);
+    struct new_directory wanted = { file,
+        .mode = strchr(file.below, '/') ? row->mode : account_mode(self, row->mode),
+        .access = access_parse(attributes) };
+    const int fd = directory_make(&self->directories, &wanted);
 
-    if (disk->mkdirat(spot->parent, spot->name, 0700) != 0 && errno != EEXIST)
+    if (fd < 0)
         return errno;
-    if (disk->statat(spot->parent, spot->name, &found) != 0 || !S_ISDIR(found.st_mode))
-        return EEXIST;
-    if ((found.st_mode & 0700) != 0700) /* an earlier run has closed it */
-        set_mode(spot, (found.st_mode & 0777) | 0700, &access);
-    pending = memory_new(sizeof *pending);
-    *pending = (struct pending){ .path = view_dup(view_of(row->path)),
-        .mode = directory_mode(self, row->path, row->mode),
-        .access = access,
-        .mtime_ns = row->mtime_ns ? row->mtime_ns : row->changed_ns };
-    LL_PREPEND(self->pending, pending);
+    if (!wanted.is_new) /* an earlier run may have closed it */
+        access_set_new(fd, wanted.mode | S_IRWXU, &wanted.access);
+    close(fd);
+    directory_finish_later(&self->directories, file.below,
+        row->mtime_ns ? row->mtime_ns : row->changed_ns, ~wanted.mode & S_IRWXU);
     return 0;
 }
 
+/* A parent may have no row. */
 static void
 deliver_row(void *tree, const struct catalog_row *row)
 {
+    constexpr mode_t parent_mode = 0755;
     struct tree *self = tree;
-    struct spot spot;
-    int error;
 
     if (path_is_in_uploads(view_of(row->path))) /* no backup has the parts */
         return;
-    spot = spot_open(self, row->path, true);
-    error = spot.parent < 0
-        ? errno
-        : (row->kind == MKDIR ? deliver_directory : deliver_file)(self, row, &spot);
+    AUTO_FILE file = locate(self, row->path);
+    int error = directory_make_parents(file, account_mode(self, parent_mode), parent_mode);
+
+    if (!error)
+        error = (row->kind == MKDIR ? deliver_directory : deliver_file)(self, row, file);
     if (error)
-        warn(self, &spot, "cannot be made: ", error);
+        warn(file.path, "cannot be made: ", error);
     self->has_all &= !error;
-    spot_close(&spot);
 }
 
-/*
- * While files are missing, the directories stay open for the next run. A disk without modes or times
- * refuses both, and that costs no file.
- */
+/* While files are missing, the directories stay open for the next run. */
 static void
 finish_directories(struct tree *self)
 {
-    struct pending *entry, *next;
-    struct timespec times[2];
+    self->directories.stay_open = !self->has_all;
+    const int error = directories_finish(&self->directories, self->top_fd, nullptr, nullptr);
 
-    LL_FOREACH_SAFE(self->pending, entry, next)
-    {
-        struct spot spot = spot_open(self, entry->path, false);
-
-        utimensat(spot.parent, spot.name, local_times(entry->mtime_ns, times), AT_SYMLINK_NOFOLLOW);
-        set_mode(&spot, entry->mode | (self->has_all ? 0 : 0700), &entry->access);
-        spot_close(&spot);
-        free(entry->path);
-        free(entry);
-    }
-    self->pending = NULL;
+    if (error)
+        warn(self->top, "cannot be synced: ", error);
+    self->has_all &= !error;
 }
 
 static void
 name_if_surplus(void *tree, const struct catalog_row *record)
 {
     const struct tree *self = tree;
-    struct spot spot;
     struct catalog_row row;
-    struct stat found;
 
     if (catalog_row_get(self->recovered, record->path, &row))
         return;
-    spot = spot_open(self, record->path, false);
-    if (spot.parent >= 0 && disk->statat(spot.parent, spot.name, &found) == 0)
-        warn(self, &spot, "is left over from an earlier run, and is not part of this result", 0);
-    spot_close(&spot);
+    AUTO_FILE file = locate(self, record->path);
+
+    if (nofollow_stat(file.top_fd, file.below, &(struct stat){}))
+        warn(file.path, "is left over from an earlier run, and is not part of this result", 0);
 }
 
 enum outcome

@@ -23,8 +23,8 @@
 #include "base/system/nofollow.h"
 #include "cli/line/options.h"
 #include "cli/line/watched_path.h"
-#include "client/mirror/symlink.h"
 #include "client/result.h"
+#include "client/tree/symlink.h"
 #include "conf/service.h"
 
 #include <errno.h>

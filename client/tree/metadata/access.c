@@ -67,25 +67,6 @@ access_parse_below(const char *attributes, const struct stored_access *directory
     return self;
 }
 
-static bool
-take_access(void *access, const struct knarr_entry *entry)
-{
-    *(struct stored_access *) access = access_parse(entry->attributes);
-    return false;
-}
-
-struct stored_access
-access_ask(struct knarr *knarr, const struct frontend *frontend, const char *uri)
-{
-    struct stored_access self = access_parse(NULL);
-    struct knarr_result result;
-
-    (frontend->past ? frontend->past->stat : knarr_describe)(knarr, uri, take_access, &self,
-        &result);
-    knarr_result_clear(&result);
-    return self;
-}
-
 /* ---- modes ----------------------------------------------------------------------------------- */
 
 /* Return the part of a mode that is safe with any group, and with any ACL. */
@@ -289,7 +270,7 @@ access_set_replacement(int fd, int directory, struct tree_file replaced, mode_t 
 {
     const char *name = local_name(replaced.below);
 
-    mode = narrow_by_replaced(directory, name, mode);
+    mode = narrow_by_replaced(directory, name, mode & ACCESSPERMS);
     keep_owner(fd, directory, name, replaced.path, S_IFREG | mode, access);
     return access_set_new(fd, mode, access);
 }
@@ -297,13 +278,12 @@ access_set_replacement(int fd, int directory, struct tree_file replaced, mode_t 
 /* A disk without modes refuses them. The caller reports that when it sets the final mode. */
 int
 access_make_directory(int parent, const char *name, const char *path, mode_t mode,
-    const struct stored_access *access)
+    const struct stored_access *access, bool *is_new)
 {
     const mode_t harmless = narrow_for_any_group(mode) & ~(mode_t) (S_IWGRP | S_IWOTH);
-    bool is_new;
-    const int fd = local_create_directory(parent, name, harmless, &is_new);
+    const int fd = local_create_directory(parent, name, harmless, is_new);
 
-    if (is_new) {
+    if (*is_new) {
         keep_owner(fd, parent, NULL, path, S_IFDIR | mode, access);
         access_set_new(fd, mode, access);
     }

@@ -22,7 +22,7 @@
  *     3. Eve reads it.
  */
 
-#include "client/mirror/frontend.h"
+#include "client/tree/local.h"
 
 /* Besides a number, a row's owner or group may be: */
 #define ACCESS_UNSTATED UINT32_MAX      /* the folder's usual one, or unknown */
@@ -39,8 +39,6 @@ struct stored_access access_parse(const char *attributes); /* which may be NULL 
 /* The same for an entry of a directory. If only that has an unusual owner, the entry is not hers. */
 struct stored_access access_parse_below(const char *attributes,
     const struct stored_access *directory);
-/* Ask the server, in the present or the past. If it does not answer, all is unstated. */
-struct stored_access access_ask(struct knarr *, const struct frontend *, const char *uri);
 
 /* Give a mode to an entry that we have made. The descriptor may be one with O_PATH. False: see errno. */
 bool access_set_new(int fd, mode_t, const struct stored_access *);
@@ -52,9 +50,9 @@ bool access_set_existing(struct tree_file, mode_t, const struct stored_access *)
  */
 bool access_set_replacement(int fd, int directory, struct tree_file replaced, mode_t,
     const struct stored_access *);
-/* Like local_make_directory(), by these rules. */
+/* Like local_create_directory(), by these rules. */
 int access_make_directory(int parent, const char *name, const char *path, mode_t,
-    const struct stored_access *);
+    const struct stored_access *, bool *is_new);
 
 /*
  * Return true if others could not enter the stored directory, but may enter the existing one. What we

@@ -3,8 +3,8 @@
 #include "base/attributes.h"
 #include "base/names/base64.h"
 #include "base/names/percent.h"
-#include "client/mirror/symlink.h"
 #include "client/tree/metadata/xattr.h"
+#include "client/tree/symlink.h"
 
 #include <errno.h>
 #include <stdio.h>
