@@ -16,8 +16,15 @@
 
 enum {
     SPARES_MAX = 8,
+    CACHED_MAX = 32,
     VERIFIED_MAX = 1024,
     ENCRYPTED_TRIES = 16, /* attempts to read a file that is replaced again and again */
+};
+
+/* A decrypted file that is read in pieces. */
+struct cached_file {
+    uint64_t id;
+    struct bytes plain;
 };
 
 struct backend {
@@ -30,8 +37,8 @@ struct backend {
     unsigned pooled_reads;           /* that wait for the encryption pool */
     struct bytes spares[SPARES_MAX]; /* buffers for the next reads */
     unsigned spare_count;
-    struct bytes cached; /* a decrypted file that is read in pieces, or empty */
-    uint64_t cached_id;
+    struct cached_file cached[CACHED_MAX]; /* the oldest first */
+    size_t cached_count;
     /* Large files that are encrypted as a whole and were authenticated to the end. */
     uint64_t verified[VERIFIED_MAX];
     unsigned verified_next;

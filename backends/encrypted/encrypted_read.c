@@ -17,6 +17,7 @@
 #include <xxhash.h>
 
 enum { FIRST_MAX = 64 << 10, WHOLE_MAX = 16 << 20, STEP_BYTES = 1 << 20 };
+enum { CACHED_BYTES_MAX = 2 * WHOLE_MAX };
 
 enum outcome
 encrypted_read_raw(struct backend *self, struct fiber *fiber, const struct reading *reading,
@@ -270,16 +271,51 @@ encrypted_wipe(struct bytes *plain)
 }
 
 static void
-drop_cached(struct backend *self)
+drop_cached(struct backend *self, size_t index)
 {
-    encrypted_wipe(&self->cached);
-    self->cached_id = 0;
+    encrypted_wipe(&self->cached[index].plain);
+    self->cached_count--;
+    memmove(&self->cached[index], &self->cached[index + 1],
+        (self->cached_count - index) * sizeof *self->cached);
+}
+
+/* Return the index of the cached file, or `cached_count`. */
+static size_t
+find_cached(const struct backend *self, uint64_t id)
+{
+    size_t index = 0;
+
+    while (index < self->cached_count && self->cached[index].id != id)
+        index++;
+    return index;
+}
+
+/*
+ * A restore downloads several files side by side. If the cache held only one, each piece would
+ * replace it, and so fetch its whole file again.
+ *
+ * Test: test_a_restore_downloads_each_file_once, in content_once_story.py.
+ */
+static void
+add_cached(struct backend *self, uint64_t id, struct view plain)
+{
+    size_t bytes = plain.length;
+
+    for (size_t i = 0; i < self->cached_count; i++)
+        bytes += self->cached[i].plain.length;
+    while (self->cached_count == CACHED_MAX || bytes > CACHED_BYTES_MAX) {
+        bytes -= self->cached[0].plain.length;
+        drop_cached(self, 0);
+    }
+    self->cached[self->cached_count] = (struct cached_file){ .id = id };
+    bytes_add(&self->cached[self->cached_count++].plain, plain);
 }
 
 void
 encrypted_wipe_all(struct backend *self)
 {
-    drop_cached(self);
+    while (self->cached_count > 0)
+        drop_cached(self, 0);
     while (self->spare_count > 0)
         encrypted_wipe(&self->spares[--self->spare_count]);
 }
@@ -303,12 +339,13 @@ static bool
 copy_from_cache(struct content *c)
 {
     struct backend *self = c->place;
+    const size_t index = find_cached(self, cache_id_of(c));
 
-    if (self->cached_id != cache_id_of(c) || c->reading->offset >= self->cached.length)
+    if (index == self->cached_count || c->reading->offset >= self->cached[index].plain.length)
         return false;
-    copy_range(c, self->cached.at, 0, self->cached.length);
-    if (c->reading->offset + c->reading->got == self->cached.length)
-        drop_cached(self);
+    copy_range(c, self->cached[index].plain.at, 0, self->cached[index].plain.length);
+    if (c->reading->offset + c->reading->got == self->cached[index].plain.length)
+        drop_cached(self, index);
     return true;
 }
 
@@ -322,10 +359,8 @@ read_and_cache(struct content *c, struct report *report)
         outcome = decrypt(c, decrypt_whole, report);
     if (outcome != DONE || c->reading->offset + c->reading->got == c->reading->entry.size)
         return outcome;
-    drop_cached(c->place);
-    bytes_add(&c->place->cached,
+    add_cached(c->place, cache_id_of(c),
         (struct view){ scratch->at + CIPHER_HEADER, (size_t) c->stored - CIPHER_OVERHEAD });
-    c->place->cached_id = cache_id_of(c);
     return DONE;
 }
 
@@ -348,8 +383,9 @@ forget_file(struct content *c)
 {
     const uint64_t name = cache_id_of(c);
 
-    if (c->place->cached_id == name)
-        drop_cached(c->place);
+    for (size_t i = c->place->cached_count; i-- > 0;)
+        if (c->place->cached[i].id == name)
+            drop_cached(c->place, i);
     for (unsigned i = 0; i < VERIFIED_MAX; i++)
         if (c->place->verified[i] == name)
             c->place->verified[i] = 0;

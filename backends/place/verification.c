@@ -9,7 +9,7 @@
 
 enum {
     PIECE_BYTES = 1 << 20,
-    UNPAUSED_BYTES = 16 << 20, /* a handle keeps only one decrypted file of up to this size */
+    UNPAUSED_BYTES = 16 << 20, /* a handle keeps only a few decrypted files of up to this size */
     SLOW_PIECE_MS = 500,
 };
 
