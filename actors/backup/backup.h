@@ -133,8 +133,12 @@ enum access_kind {
     ACCESS_READ,
     ACCESS_LIST,
     ACCESS_SPACE,
-    ACCESS_PRUNE,   /* measure the versions up to `before_ns`; with `removes`, remove them */
-    ACCESS_HISTORY, /* the body is a LIST_PAST, for a SPAN; or an ITEM, for its history_sources() */
+    ACCESS_PRUNE, /* measure the versions up to `before_ns`; with `removes`, remove them */
+    /*
+     * The body is a LIST_PAST, for a SPAN; an ITEM without a hash, for its history_sources(); or
+     * ITEMs with hashes, for their history_copies().
+     */
+    ACCESS_HISTORY,
 };
 
 enum { ACCESS_READ_MAX = 4 << 20 }; /* bytes of one ACCESS_READ */

@@ -142,11 +142,12 @@ key_hash(struct keys *keys, unsigned root, bool is_large_whole, const char *path
 }
 
 bool
-form_decrypt_hash(struct keys *keys, const char *path, uint8_t hash[CONTENT_HASH_BYTES])
+form_decrypt_hash(struct keys *keys, unsigned root, const char *path,
+    uint8_t hash[CONTENT_HASH_BYTES])
 {
     if (memcmp(hash, one_way, sizeof one_way) == 0)
         return false;
-    crypt_hash(keys, 0, false, path, false, hash);
+    crypt_hash(keys, root, false, path, false, hash);
     return true;
 }
 

@@ -55,10 +55,11 @@ void form_hash(const struct form *, const char *path, struct fingerprint *);
 bool form_nth_keyed_hash(struct keys *, unsigned n, const char *path,
     const uint8_t plain[CONTENT_HASH_BYTES], uint8_t keyed[CONTENT_HASH_BYTES]);
 /*
- * Turn a keyed hash back into the SHA-256. Only the row's MAC can show that the current root key
- * made the hash, so check that first. False: only the content can tell its SHA-256.
+ * Turn a keyed hash back into the SHA-256. Only the row's MAC can show which root key has made
+ * the hash, so check that first. False: only the content can tell its SHA-256.
  */
-bool form_decrypt_hash(struct keys *, const char *path, uint8_t hash[CONTENT_HASH_BYTES]);
+bool form_decrypt_hash(struct keys *, unsigned root, const char *path,
+    uint8_t hash[CONTENT_HASH_BYTES]);
 /* Return true if `recorded` stands for this SHA-256 in any form. The keys may be NULL. */
 bool form_recognizes(struct keys *, const char *path, const uint8_t plain[CONTENT_HASH_BYTES],
     struct view recorded);

@@ -84,12 +84,18 @@ mac_of_row(struct keys *keys, const struct message_item *row)
 }
 
 bool
-mac_fits_row(struct keys *keys, const struct message_item *row)
+mac_find_root(struct keys *keys, const struct message_item *row, unsigned *root)
 {
-    for (unsigned root = 0; row->mac != 0 && root < keys_count(keys); root++)
-        if (row_mac(keys, root, row) == row->mac)
+    for (*root = 0; row->mac != 0 && *root < keys_count(keys); ++*root)
+        if (row_mac(keys, *root, row) == row->mac)
             return true;
     return false;
+}
+
+bool
+mac_fits_row(struct keys *keys, const struct message_item *row)
+{
+    return mac_find_root(keys, row, &(unsigned){ 0 });
 }
 
 static uint64_t

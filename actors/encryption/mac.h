@@ -31,6 +31,8 @@ uint64_t mac_of_point(struct keys *, uint64_t seq, uint64_t wall_ns, uint64_t di
 
 /* Return true if any root key has made the row's MAC. The row may be an old row, with an `origin`. */
 bool mac_fits_row(struct keys *, const struct message_item *);
+/* The same, and tell the number of that key. */
+bool mac_find_root(struct keys *, const struct message_item *, unsigned *root);
 
 /*
  * Versions from before `knarr key encrypt` have no MAC, so a new catalog must learn when that command

@@ -223,6 +223,7 @@ static const struct handler handlers[] = {
     { SERVICE_STATE, on_service_state },
     { MEASURE, on_measure_journal },
     { LIST_PAST, on_past_listing },
+    { READ_PAST, on_past_read },
     { SET_ASIDE, on_aside_request },
     { ROUTE, on_route },
     { LOCATE, on_locate },

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-enum { PAGE_ITEMS = 256, SMALL_BYTES = 64 << 10 };
+enum { PAGE_ITEMS = 256 };
 enum { DUE_AT_ONCE_MS = 1 }; /* a time that has long passed */
 
 uint64_t
@@ -34,7 +34,7 @@ content_key(const struct copy *copy, bool is_small)
 bool
 manifest_finds_after(const struct copy *copy, const struct message_item *row)
 {
-    return copy->stored.size > SMALL_BYTES || copy->mtime_ns == row->mtime_ns;
+    return copy->stored.size > SMALL_COPY_BYTES || copy->mtime_ns == row->mtime_ns;
 }
 
 void
@@ -104,7 +104,7 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
         .content_id = item_content_id(item),
         .seq = copy->seq,
         .chain = copy->exists ? copy->chain : 0,
-        .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_BYTES) : 0 };
+        .content = copy->exists ? content_key(copy, copy->stored.size <= SMALL_COPY_BYTES) : 0 };
 
     if (item->row.state != ITEM_APPLIED) {
         char *cause = view_dup(item->row.cause);
@@ -122,6 +122,9 @@ index_put(struct manifest *self, const struct item *item, struct view packed, ui
         describe_history(item, &entry);
     self->indexed.old_rows_put += entry.arrival > 0;
     count_version(self, item);
+    if (copy->exists && copy->stored.size <= SMALL_COPY_BYTES)
+        small_times_put(&self->indexed.small_times,
+            (struct small_time){ manifest_key(content_hash_view(copy->hash)), copy->mtime_ns });
     if (item->row.state == ITEM_APPLIED && !row_is_live(&item->row) && !copy->exists &&
         !item_is_history(item))
         catalog_item_delete(self->index, item->path);
@@ -238,10 +241,10 @@ manifest_find(struct manifest *self, const struct copy *wanted, uint64_t seq, si
     struct item_search search = { ITEMS_WITH, .number = content_key(wanted, true), .seq = seq,
         .limit = limit };
 
-    if (wanted->stored.size <= SMALL_BYTES)
+    if (wanted->stored.size <= SMALL_COPY_BYTES)
         catalog_items(self->index, &search, found);
     search.number = content_key(wanted, false);
-    if (wanted->stored.size > SMALL_BYTES / 2)
+    if (wanted->stored.size > SMALL_COPY_BYTES / 2)
         catalog_items(self->index, &search, found);
 }
 

@@ -784,6 +784,7 @@ manifest_close(struct manifest *self)
 {
     file_watch_stop(&self->first_watch);
     catalog_close(&self->index);
+    small_times_fini(&self->indexed.small_times);
     bytes_free(&self->fresh.items);
     bytes_free(&self->flushing.items);
     bytes_free(&self->ready.items);

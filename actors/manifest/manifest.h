@@ -21,6 +21,7 @@
  */
 #include "actors/catalog/catalog.h"
 #include "actors/manifest/item.h"
+#include "actors/manifest/small_times.h"
 #include "backends/backend.h"
 #include "backends/place/file_watch.h"
 
@@ -29,7 +30,8 @@
 #define MANIFEST_REDONE MANIFEST_DIRECTORY "/redone"
 #define INDEX_DIRECTORY "/" INTERNAL_PREFIX "-index" /* for an index inside the place */
 
-enum { MANIFEST_FORMAT = 1 }; /* of SEGMENTs and ITEMs, also in the intake log */
+enum { MANIFEST_FORMAT = 1 };         /* of SEGMENTs and ITEMs, also in the intake log */
+enum { SMALL_COPY_BYTES = 64 << 10 }; /* up to this size, manifest_find() also needs the time */
 
 /* True if the place answers, but delivers the file only after an operator has acted. */
 static inline bool
@@ -72,6 +74,7 @@ struct manifest {
         uint64_t saved, unsaved_bytes; /* the last committed segment; the later segments */
         uint64_t old_rows_put;         /* since the opening */
         uint64_t failures_below; /* no file with this seq or a higher one has failed; 0: unknown */
+        struct small_times small_times;
     } indexed;
     uint64_t bytes, compacted_bytes; /* in all segments; in the last compaction */
     bool has_gap;                    /* items are lost, until the end of the next compaction */

@@ -353,16 +353,17 @@ next_path(const struct history *self, const char *directory, char path[PATH_BYTE
     return next.length > 0;
 }
 
-/* If `path` lies in a subtree that the query omits, move it to the end of that subtree. */
-static void
-skip_tree(const struct history_query *query, char path[PATH_BYTES_MAX + 1])
+bool
+history_query_skip_tree(const struct history_query *query, char path[PATH_BYTES_MAX + 1])
 {
     char *slash = strchr(path + strlen(query->path) + 1, '/');
 
-    if (slash && slash[1] != '\xff' &&
-        (query->scope != SCOPE_TREE ||
-            path_is_internal((struct view){ path, (size_t) (slash - path) })))
-        strcpy(slash + 1, "\xff");
+    if (!slash || slash[1] == '\xff' ||
+        (query->scope == SCOPE_TREE &&
+            !path_is_internal((struct view){ path, (size_t) (slash - path) })))
+        return false;
+    strcpy(slash + 1, "\xff");
+    return true;
 }
 
 void
@@ -390,7 +391,7 @@ history_page(const struct history *self, const struct history_query *query,
         if (history_query_has(query, view_of(path)))
             add_rows(self, query, path, page);
         else
-            skip_tree(query, path);
+            history_query_skip_tree(query, path);
         if (page->end)
             return;
     }
@@ -499,6 +500,52 @@ add_sources(struct manifest *manifest, const struct message_item *row, struct by
         add_unlisted_priors(manifest, bytes_view(&items), row, found);
     add_prior((const uint8_t *) row->hash.at, row, found);
     bytes_free(&items);
+}
+
+/* Append the listed copies with the row's hash. */
+static void
+add_copies(struct manifest *manifest, const struct message_item *row, struct bytes *found)
+{
+    struct bytes items = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    history_find_content(manifest, row, SOURCES_MAX, &items);
+    for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
+        add_source(item, row->hash, found);
+    bytes_free(&items);
+}
+
+/* Append the small copies that have the row's hash, but another time. */
+static void
+add_small_copies(struct manifest *manifest, const struct message_item *row, struct bytes *found)
+{
+    const struct small_time time = small_times_get(manifest, manifest_key(row->hash));
+
+    if (time.key != 0)
+        add_copies(manifest,
+            &(struct message_item){ .path = row->path,
+                .size = row->size,
+                .mtime_ns = time.mtime_ns,
+                .hash = row->hash },
+            found);
+}
+
+void
+history_copies(const struct history *self, struct view rows, struct bytes *found)
+{
+    struct item wanted = { .path = NULL };
+    const struct message_item *row = &wanted.row;
+
+    for (struct view rest = rows; item_next(&rest, &wanted) && row->hash.length > 0;)
+        add_copies(self->manifest, row, found);
+    for (struct view rest = rows; found->length == 0 && item_next(&rest, &wanted);)
+        if (row->size > 0 && row->size <= SMALL_COPY_BYTES)
+            add_small_copies(self->manifest, row, found);
+    for (struct view rest = rows; item_next(&rest, &wanted) && row->hash.length > 0;) {
+        add_other_names(self->manifest, row, found);
+        add_prior((const uint8_t *) row->hash.at, row, found);
+    }
+    item_fini(&wanted);
 }
 
 void

@@ -63,6 +63,8 @@ struct history {
 struct history_query history_query_of(const struct message_list_past *, const char *path,
     const char *after);
 bool history_query_has(const struct history_query *, struct view path);
+/* If `path` lies in a subtree that the query omits, move it to that subtree's end, and return true. */
+bool history_query_skip_tree(const struct history_query *, char path[PATH_BYTES_MAX + 1]);
 /* True if the rows are one change of a path, perhaps in two forms or from two backups. */
 bool history_is_same_change(const struct message_item *, const struct message_item *);
 
@@ -80,5 +82,10 @@ bool history_previous(const struct history *, const char *path, struct item *row
  * a guess.
  */
 void history_sources(const struct history *, const struct message_item *row, struct bytes *found);
+/*
+ * Like history_sources(), but only by the hash, so the backup need not know the version. `rows` has
+ * a packed item for each form of the content. The guesses come last.
+ */
+void history_copies(const struct history *, struct view rows, struct bytes *found);
 
 #endif

@@ -53,6 +53,14 @@ has_changed(struct job *job)
 
 /* ---- from backups --------------------------------------------------------------------------- */
 
+/* An eviction needs a copy that will stay, and one under another name may be about to expire. */
+static bool
+may_search(const struct job *job)
+{
+    return fingerprint_is_known(&job->file.recorded) && !job->reading->shows_damage &&
+        job->options->placeholders != PLACEHOLDERS_FROM_OTHERS;
+}
+
 static struct envelope *
 ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t timeout_ms)
 {
@@ -72,6 +80,8 @@ ask_backup(struct job *job, uint64_t backup, struct envelope *located, uint64_t 
                 .offset = reading->offset,
                 .length = reading->length,
                 .shows_damage = reading->shows_damage,
+                .is_hashed = job_is_hashed(job),
+                .may_search = may_search(job),
                 .wanted =
                     reading->shows_damage ? view_of("") : fingerprint_view(&job->file.recorded) } },
         &paths);

@@ -16,6 +16,7 @@
 #include "actors/reader/search.h"
 #include "actors/reader/source.h"
 #include "actors/reader/supply.h"
+#include "actors/reader/transfers.h"
 #include "actors/scan/scan.h"
 #include "backends/encrypted/encrypted.h"
 #include "base/clock.h"
@@ -53,6 +54,7 @@ struct reader {
     struct sources sources;
     char *spare; /* a buffer of CHUNK_BYTES, or NULL */
     struct supplies *supplies;
+    struct transfers transfers;
     bool is_plain; /* the primary has no encrypted files */
     struct fibers reads, fetches, searches, inspections;
     struct task *tasks; /* all searches */
@@ -253,6 +255,7 @@ struct read {
     struct source_options options;
     struct source_receipt receipt;
     struct reading reading;
+    uint64_t client;
     bool as_stored;
     char path[];
 };
@@ -295,6 +298,10 @@ read_file(struct reader *self, struct fiber *fiber, struct read *read, struct re
                                : blocking_read(primary, &read->reading, report);
     if (readable_path(view_of(read->path), report) != DONE)
         return REFUSED;
+    if (read->options.choice == READ_VERIFIED)
+        return transfers_read(&self->transfers, &self->sources, fiber,
+            (struct transfer_piece){ read->client, read->options, &read->reading, &read->receipt },
+            report);
     return source_read(&self->sources, fiber, &read->options, &read->reading, &read->receipt,
         report);
 }
@@ -335,6 +342,7 @@ begin_read(struct reader *self, const struct message_read_request *m)
     struct read *read = memory_new(sizeof *read + m->path.length + 1);
 
     read->request = m->request;
+    read->client = m->client;
     read->as_stored = m->as_stored;
     read->sender = m->kind == READER_READ ? "router" : "journal";
     read->options = (struct source_options){ .choice = choice_of(m),
@@ -470,6 +478,7 @@ reader_close(void *state)
 
     fibers_cancel(&self->reads);
     fibers_cancel(&self->fetches);
+    transfers_fini(&self->transfers);
     supplies_free(&self->supplies);
     fibers_cancel(&self->searches);
     fibers_cancel(&self->inspections);

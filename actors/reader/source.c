@@ -228,6 +228,12 @@ job_begin_again(struct job *job)
     return report_set(job->report, RETRY, CAUSE_CONFLICT, "the file was replaced during the read");
 }
 
+bool
+job_is_hashed(const struct job *job)
+{
+    return job->options->is_hashed && fingerprint_is_known(&job->receipt.placeholder);
+}
+
 /* Ask the journal which backups may answer, and whether the primary has reached min_seq. */
 static enum outcome
 route(struct job *job)
@@ -345,7 +351,8 @@ read_copy(struct job *job, struct read_source *source, struct reading *reading, 
                 .path = view_of(reading->path),
                 .offset = reading->offset,
                 .length = reading->length,
-                .wanted = wanted } },
+                .wanted = wanted,
+                .is_hashed = job_is_hashed(job) } },
         NULL);
     answer = job_await(job, 0, due_ms);
     if (!answer) {
@@ -613,6 +620,8 @@ read_once(struct job *job)
         return outcome;
     if (files_find(job->all->catalog, job->fiber, path, &job->file, NULL, job->report) == RETRY)
         return RETRY;
+    if (job->file.entry.is_placeholder)
+        job->receipt.placeholder = job->file.recorded;
     outcome = read_from(job, 0);
     if (outcome != DONE && job->report->cause == CAUSE_NOT_FOUND && job->unheard)
         return report_set(job->report, RETRY, CAUSE_NETWORK,

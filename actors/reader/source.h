@@ -68,12 +68,14 @@ struct source_options {
     bool asks_backups;          /* the backups that serve reads come before the origin */
     uint64_t version;           /* as in READ; such a backup with another version does not answer */
     uint64_t stale_ms, min_seq; /* as in ROUTE */
+    bool is_hashed;             /* the caller hashes a placeholder's content: see transfers.h */
 };
 
 /* The source of an answer. The fields are as in READ_RESPONSE. */
 struct source_receipt {
     uint64_t served_by, stale_ms, seq;
     bool is_hit;
+    struct fingerprint placeholder; /* of the content, if the primary has no more; else zeros */
 };
 
 /*

@@ -39,6 +39,7 @@ struct job {
 struct envelope *job_await(struct job *, uint64_t backup, uint64_t due_ms);
 const struct conf *job_conf(const struct job *);
 enum outcome job_begin_again(struct job *);
+bool job_is_hashed(const struct job *); /* as in READ_BACKUP */
 /* Return the backup's turn among the backups that may answer now; else BACKUPS_MAX. */
 size_t job_turn_of(const struct job *, uint64_t serial);
 

@@ -220,7 +220,8 @@ read_old(struct supply *self, struct reading *reading, struct report *report)
             .size = row->size,
             .mode = row->mode,
             .mtime_ns = row->mtime_ns,
-            .hash = is_trusted ? row->hash : view_of("") },
+            .hash = is_trusted ? row->hash : view_of(""),
+            .since_ns = row->since_ns },
         reading, report);
 }
 

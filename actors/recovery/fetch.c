@@ -92,7 +92,7 @@ attempt_learn_hash(struct attempt *attempt, const struct item *item)
     content_hash_from(hash, item->row.hash);
     if (keys &&
         (mac_of_row(keys, &item->row) != item->row.mac || copy_is_plain(&item->copy) ||
-            !form_decrypt_hash(keys, attempt->path, hash)))
+            !form_decrypt_hash(keys, 0, attempt->path, hash)))
         return false;
     memcpy(attempt->row.hash, hash, sizeof hash);
     return true;

@@ -226,8 +226,8 @@ begin(struct request *r, const struct message *message)
     case READ: read_begin(r, &message->read); break;
     case READ_COPY: begin_read_copy(r, &message->read_copy); break;
     case LIST_COPY: begin_list_copy(r, &message->list_copy); break;
-    case LIST_PAST: pass_on(r, "journal", *message); break;
-    case READ_PAST: pass_on(r, "verifier", *message); break;
+    case LIST_PAST:
+    case READ_PAST: pass_on(r, "journal", *message); break;
     case LIST: begin_list(r, message); break;
     case GLOB: begin_glob(r, message); break;
     case GREP: begin_grep(r, message); break;

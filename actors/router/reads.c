@@ -12,6 +12,8 @@
 #include "actors/reader/reader.h"
 #include "backends/shorthand.h"
 
+#include <xxhash.h>
+
 /* ---- counters ------------------------------------------------------------------------------- */
 
 /* Return the counters of a backup. A backup that a reload has replaced begins with zeros. */
@@ -139,7 +141,8 @@ read_by_reader(struct request *r)
                 .asks_backups = r->read.asks_backups,
                 .version = r->read.version,
                 .stale_ms = r->read.stale_ms,
-                .min_seq = r->read.min_seq },
+                .min_seq = r->read.min_seq,
+                .client = XXH3_64bits(r->session->peer, r->session->peer_length) },
         },
         NULL);
 }

@@ -6,6 +6,7 @@
 #include "actors/manifest/item.h"
 #include "actors/reader/content.h"
 #include "actors/verifier/browse.h"
+#include "actors/verifier/copies.h"
 #include "actors/verifier/past/histories.h"
 #include "actors/verifier/proxy.h"
 #include "backends/encrypted/encrypted.h"
@@ -22,29 +23,38 @@ enum {
     BROWSES_MAX = 8,        /* each has many jobs */
     VERIFICATIONS_MAX = 16, /* at once, for one backup */
     QUESTIONS_MAX = 4096,   /* only a hostile worker asks more */
+    DETOURS = 256,          /* that a handle remembers */
     ADVANCES_MS = 100,      /* between two BACKUP_ADVANCES messages */
 };
 
 /* A READ_BACKUP. */
 struct backup_read {
     uint64_t request, offset, length, content_id;
-    bool is_for_reader, shows_damage, as_stored;
+    bool is_for_reader, shows_damage, as_stored, is_hashed, may_search;
     struct fingerprint wanted;
     struct body other_paths; /* as in LOCATED */
     char path[];
 };
 
+/* Where a read has found content that is not at its own path. The next pieces look there first. */
+struct detour {
+    uint64_t key;      /* of the own path and the content */
+    char *path;        /* or NULL */
+    uint64_t mtime_ns; /* that the copy should have */
+};
+
 /* One backup. */
 struct backup_handle {
+    const struct verifier *verifier;
     struct proxy_route route;
     struct form form;
-    bool allows_other; /* plain copies in an encrypted place, or the other way round */
     const struct backend_kind *kind;
     struct backend *backend;
     bool is_bucket; /* false for a worker, whatever its place is */
     struct fibers jobs, verifications, browses;
     size_t questions;
     struct verified_copies verified;
+    struct detour detours[DETOURS];
     uint64_t advanced_ms; /* of the last BACKUP_ADVANCES */
     char *spare;          /* a buffer of CHUNK_BYTES, or NULL */
 };
@@ -99,8 +109,11 @@ send_bad_copy(const struct backup_handle *self, const char *path, enum cause cau
  * content has no other source that could answer during a long verification.
  */
 static uint64_t
-verified_first_bytes(const struct backup_handle *self, const char *path)
+verified_first_bytes(const struct backup_handle *self, const struct backup_read *read,
+    const char *path)
 {
+    if (read->is_hashed && !self->verified.is_near)
+        return 0;
     if (!path_is_internal(view_of(path)))
         return UINT64_MAX;
     return self->verified.is_near ? VERIFIED_FIRST_DISK_BYTES : VERIFIED_FIRST_BYTES;
@@ -119,75 +132,119 @@ read_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_r
     if (!fingerprint_is_known(&read->wanted))
         return blocking_read(place, reading, report);
     outcome = read_verified(&self->verified, place, reading, &read->wanted,
-        verified_first_bytes(self, reading->path), report);
+        verified_first_bytes(self, read, reading->path), report);
     if (is_wrong_copy(outcome, report) && !is_located && reading->entry.version != 0 &&
         !mtime_is_near(reading->entry.mtime_ns, read->wanted.mtime_ns))
         report->cause = CAUSE_NOT_FOUND; /* a client may have written the file after the ROUTE */
     return outcome;
 }
 
+static uint64_t
+detour_key(const struct backup_read *read)
+{
+    return XXH3_64bits_withSeed(read->path, strlen(read->path),
+        XXH3_64bits(read->wanted.hash, sizeof read->wanted.hash));
+}
+
+/* Read from another path, and remember it after a success. Its copy should have this time. */
 static bool
 reads_from(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
-    struct reading *reading, const char *path)
+    struct reading *reading, struct view path, uint64_t mtime_ns)
 {
+    const struct detour found = { detour_key(read), view_dup(path), mtime_ns };
+    struct detour *detour = &self->detours[found.key % DETOURS];
+    struct backup_read other = *read;
     struct report ignored;
-    enum outcome outcome;
+    bool is_read;
 
-    reading->path = path;
+    other.wanted.mtime_ns = mtime_ns;
+    reading->path = found.path;
     reading->got = 0;
-    outcome = read_copy(self, fiber, read, reading, &ignored);
+    is_read = read_copy(self, fiber, &other, reading, &ignored) == DONE;
     reading->path = read->path;
-    return outcome == DONE;
+    free(is_read ? detour->path : found.path);
+    if (is_read)
+        *detour = found;
+    return is_read;
 }
 
-/*
- * A prior is named after its hash in the form that it was written in, so we try each form that the
- * place may have. With only the present one:
- *
- *     1. While the backup is away, a client renames /a to /b, and the operator rotates the key.
- *     2. The backup returns. The row of /b has another hash than its copy, so /a becomes a prior.
- *     3. It asks us for /b, of which the primary has only a placeholder. Nobody finds the content.
- *
- * Test: the_key_commands_lose_no_renamed_file, in placeholders_content_story.py.
- */
 static bool
-reads_from_prior(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
+follows_detour(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
     struct reading *reading)
 {
-    struct keys *keys = self->form.encrypts || self->allows_other ? self->form.keys : NULL;
-    uint8_t keyed[CONTENT_HASH_BYTES];
-    char prior[PRIOR_PATH_BYTES];
+    const uint64_t key = detour_key(read);
+    struct detour *detour = &self->detours[key % DETOURS];
 
-    for (unsigned n = 0; form_nth_keyed_hash(keys, n, read->path, read->wanted.hash, keyed); n++)
-        if (reads_from(self, fiber, read, reading, prior_path(keyed, prior)))
-            return true;
-    return (!self->form.encrypts || self->allows_other) &&
-        reads_from(self, fiber, read, reading, prior_path(read->wanted.hash, prior));
+    if (!detour->path || detour->key != key)
+        return false;
+    if (read->offset > 0 &&
+        reads_from(self, fiber, read, reading, view_of(detour->path), detour->mtime_ns))
+        return true;
+    detour->key = 0;
+    reading->got = 0;
+    return false;
+}
+
+/* Read from any file that the manifest has with the wanted hash. */
+static bool
+reads_by_hash(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
+    struct reading *reading)
+{
+    const struct conf *conf = self->verifier->conf;
+    const unsigned b = conf_index_of(conf, self->route.backup);
+    struct bytes question = { NULL, 0, 0 }, items = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+    struct report ignored;
+    bool is_read = false;
+
+    if (b == conf->backup_count || fiber_is_cancelled(fiber))
+        return false;
+    copies_question(conf, b, &(struct sought_content){ read->path, .plain = read->wanted },
+        &question);
+    proxy_ask_history(self->route.handle, fiber, bytes_view(&question), &items, &ignored);
+    for (struct view rest = bytes_view(&items);
+         !is_read && !fiber_is_cancelled(fiber) && item_next(&rest, &item);)
+        is_read = strcmp(item.path, read->path) != 0 &&
+            reads_from(self, fiber, read, reading, item.row.path,
+                item.copy.exists ? item.copy.mtime_ns : read->wanted.mtime_ns);
+    item_fini(&item);
+    bytes_free(&question);
+    bytes_free(&items);
+    return is_read;
 }
 
 /*
- * Read from the path, from the other paths, or from a prior. At the end we try the path again,
- * because the backup may just have renamed its copy. If no path has a right copy, the report is
- * about the first attempt.
+ * Read from the path, from the other paths, or from any copy with the hash. At the end we try the
+ * path again, because the backup may just have renamed its copy. If no path has a right copy, the
+ * report is about the first attempt.
  */
 static enum outcome
 read_any_copy(struct backup_handle *self, struct fiber *fiber, const struct backup_read *read,
     struct reading *reading, struct report *report)
 {
     const struct view paths = body_view(&read->other_paths);
-    const enum outcome outcome = read_copy(self, fiber, read, reading, report);
+    const uint64_t mtime_ns = read->wanted.mtime_ns;
+    const char *const first = reading->path;
+    enum outcome outcome;
 
+    if (read->may_search && follows_detour(self, fiber, read, reading))
+        return DONE;
+    reading->path = first;
+    outcome = read_copy(self, fiber, read, reading, report);
     if (read->content_id && outcome == REFUSED &&
         (is_absent(outcome, report) || is_wrong_copy(outcome, report)))
         send_bad_copy(self, reading->path, report->cause);
-    if (outcome != REFUSED || paths.length == 0)
+    if (outcome != REFUSED || (paths.length == 0 && !read->may_search))
         return outcome;
     for (size_t at = 0; at < paths.length; at += strlen(paths.at + at) + 1)
-        if (reads_from(self, fiber, read, reading, paths.at + at))
+        if (reads_from(self, fiber, read, reading, view_of(paths.at + at), mtime_ns))
             return DONE;
-    if (reads_from_prior(self, fiber, read, reading))
+    if (read->may_search && reads_by_hash(self, fiber, read, reading))
         return DONE;
-    return !read->content_id && reads_from(self, fiber, read, reading, read->path) ? DONE : outcome;
+    const bool is_back =
+        !read->content_id && reads_from(self, fiber, read, reading, view_of(read->path), mtime_ns);
+
+    return is_back ? DONE : outcome;
 }
 
 /*
@@ -343,8 +400,8 @@ handle_new(struct verifier *verifier, unsigned b)
 
     self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
+    self->verifier = verifier;
     self->form = form; /* the handle holds the keys */
-    self->allows_other = args.encrypted.allows_other;
     self->is_bucket = backup->bucket != NULL;
     self->verified.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
     self->route.is_far = !self->verified.is_near;
@@ -368,6 +425,8 @@ handle_free(struct backup_handle **handle)
     fibers_cancel(&self->browses);
     self->kind->close(&self->backend);
     verified_copies_fini(&self->verified);
+    for (size_t i = 0; i < DETOURS; i++)
+        free(self->detours[i].path);
     free(self->spare);
     free(self);
     *handle = NULL;
@@ -413,6 +472,8 @@ on_read_backup(void *self, struct envelope *envelope)
         .is_for_reader = m->for_reader,
         .shows_damage = m->shows_damage,
         .as_stored = m->as_stored,
+        .is_hashed = m->is_hashed,
+        .may_search = m->may_search,
         .wanted = fingerprint_from(m->wanted) };
 
     start_read(self, m->backup, &read, m->path, envelope);

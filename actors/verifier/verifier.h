@@ -3,8 +3,8 @@
 /*
  * verifier - the actor that decrypts and verifies what backups answer.
  *
- *     receives  READ_BACKUP BROWSE READ_PAST   from the router
- *               LIST_PAST                      from the journal; see past/histories.h
+ *     receives  READ_BACKUP BROWSE             from the router
+ *               LIST_PAST READ_PAST            from the journal; see past/histories.h
  *               READ_BACKUP                    from the reader
  *               ACCESSED VERIFY_COPY           from the backups
  *               RECONFIGURE                    from the journal; goes on to the reader

@@ -48,20 +48,23 @@ verified_copies_fini(struct verified_copies *self)
         forget(self, self->copies);
 }
 
+/* A copy that is wrong for one content may be right for another, as after two names were swapped. */
 static struct verified_copy *
-find_copy(struct verified_copies *self, const char *path)
+find_copy(struct verified_copies *self, const char *path, const uint8_t hash[CONTENT_HASH_BYTES])
 {
     struct verified_copy *copy;
 
     while (self->count > COPIES_MAX && !self->copies->turns)
         forget(self, self->copies);
-    for (copy = self->copies; copy && strcmp(copy->path, path) != 0;)
+    for (copy = self->copies; copy &&
+         (strcmp(copy->path, path) != 0 || memcmp(copy->hash, hash, sizeof copy->hash) != 0);)
         copy = copy->next;
     if (copy) {
         DL_DELETE(self->copies, copy);
     } else {
         copy = memory_new(sizeof *copy + strlen(path) + 1);
         copy->verification.path = strcpy(copy->path, path);
+        memcpy(copy->hash, hash, sizeof copy->hash);
         self->count++;
     }
     DL_APPEND(self->copies, copy);
@@ -77,14 +80,12 @@ renew(struct verified_copy *copy, const struct reading *reading, const struct fi
 {
     struct verification *verification = &copy->verification;
     const bool is_outdated = verification->entry.version != reading->entry.version ||
-        memcmp(copy->hash, wanted->hash, sizeof copy->hash) != 0 ||
         clock_ms() - copy->used_ms > IDLE_MS;
 
     if (is_outdated || (reading->offset == 0 && verification->hashed == verification->entry.size))
         verification_fini(verification);
     if (is_outdated && copy->result == RIGHT)
         copy->result = UNVERIFIED;
-    memcpy(copy->hash, wanted->hash, sizeof copy->hash);
     verification->owner = reading->owner;
     verification->plain_size = wanted->size;
 }
@@ -164,7 +165,7 @@ read_verified(struct verified_copies *self, struct blocking place, struct readin
     reading->plain_size = wanted->size;
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
         return read_and_verify(place, reading, wanted, report);
-    copy = find_copy(self, reading->path);
+    copy = find_copy(self, reading->path, wanted->hash);
     turn.has_come = !copy->turns;
     DL_APPEND(copy->turns, &turn);
     outcome = reading->got > 0 ? DONE : blocking_read(place, reading, report);

@@ -207,10 +207,13 @@ write_file(struct knarr *knarr, const struct target_file *file, struct knarr_res
             swap->error);
 }
 
+/* Return true if the file has changed meanwhile, or if the server now looks for another copy. */
 static bool
-is_conflict(const struct knarr_result *result)
+may_begin_again(const struct knarr_result *result)
 {
-    return result->outcome == KNARR_RETRY && strcmp(result->cause, "conflict") == 0;
+    return result->outcome == KNARR_RETRY &&
+        (strcmp(result->cause, "conflict") == 0 ||
+            strcmp(result->cause, cause_name(CAUSE_DAMAGED)) == 0);
 }
 
 enum knarr_outcome
@@ -229,7 +232,7 @@ target_copy(struct knarr *knarr, const struct target_file *file, struct knarr_re
         return result->outcome;
     for (int i = 1;; i++) {
         write_file(knarr, file, result);
-        if (!is_conflict(result) || i == TRIES)
+        if (!may_begin_again(result) || i == TRIES)
             return result->outcome;
         knarr_result_clear(result);
     }

@@ -138,7 +138,10 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
         (!history.manifest->index && open_closed_manifest(self, fiber, report) != DONE))
         return RETRY;
     self->accesses.answers.close_ms = clock_ms() + LINGER_MS;
-    if (item_next(&(struct view){ question.at, question.length }, &row)) {
+    item_next(&(struct view){ question.at, question.length }, &row);
+    if (row.row.hash.length > 0) {
+        history_copies(&history, question, body);
+    } else if (row.path) {
         add_pending(self, row.row.path, &history);
         history_sources(&history, &row.row, body);
     } else if (message_next(&question, &message) && message.tag == LIST_PAST &&

@@ -18,6 +18,7 @@
  *     backlog.c    how many paths are pending?
  *     reads.c      backups that may answer a read
  *     pins.c       old content that a backup needs for its next recovery point
+ *     lost_rows.c  the versions that only the primary remembers, for questions about the past
  *     limits.c     the pause and the rate
  *     macs.c       the MACs of recovery points
  *     kits.c       KIT: the settings and keys for a recovery
@@ -174,6 +175,10 @@ void on_bad_copy(void *, struct envelope *);
 size_t reads_for_damage(struct journal *, const char *path, bool has_hash, uint64_t serials[]);
 /* Like finding_note(), unless the backup's copy is pending or is not needed. */
 void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enum finding_kind);
+
+/* lost_rows.c */
+void lost_rows_pack(struct journal *, const struct message_list_past *, struct bytes *body);
+void on_past_read(void *, struct envelope *); /* passes it on, with the LOST_ROW that it names */
 
 /* pins.c */
 /* Return the time until which the backup's recovery point was the state of the primary; or 0. */

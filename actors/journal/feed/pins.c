@@ -163,7 +163,7 @@ pins_keep(struct journal *self, struct step *step)
     }
 }
 
-/* Pass a LIST_PAST on to the verifier, with a REACH for each backup. */
+/* Pass a LIST_PAST on to the verifier, with a REACH for each backup and the page's LOST_ROWs. */
 void
 on_past_listing(void *arg, struct envelope *envelope)
 {
@@ -180,6 +180,7 @@ on_past_listing(void *arg, struct envelope *envelope)
                                catalog_number(self->catalog, PLAIN_UNTIL) } },
             &reaches);
     }
+    lost_rows_pack(self, &envelope_message(envelope)->list_past, &reaches);
     body_take(&body, &reaches);
     host_post(self->host, "verifier", envelope_message(envelope), &body);
 }

@@ -3,7 +3,8 @@
  *
  * Each backup names the files that may begin with the content. The first file with the row's hash
  * becomes the source, and stays the source for the later pieces. If that file moves, the
- * search begins again.
+ * search begins again. We first ask each backup for its own copies of that change, and only then by
+ * the hash, which needs evidence (evidence.c).
  *
  * A source is verified before its first byte leaves, unless a second transfer is costly. The pieces
  * are also hashed on the way, so a wrong source loses its last piece. The next download of that
@@ -20,8 +21,11 @@
 
 enum { DOWNLOADS_MAX = 64 };
 
-static const uint64_t verified_first_bytes[] = {
-    [ON_DISK] = VERIFIED_FIRST_DISK_BYTES, [AT_WORKER] = 64 << 20, [IN_BUCKET] = 0
+/* What we ask the backups for, in this order. */
+enum question {
+    OWN_COPIES,  /* of this change of the path, by their own rows */
+    ANY_COPIES,  /* with the content, under any name */
+    OTHER_FORMS, /* like OWN_COPIES, but a backup's hash counts instead of the wanted one */
 };
 
 struct source_file {
@@ -36,6 +40,7 @@ struct download {
     struct download *prev, *next;
     struct bytes key; /* the packed row, and the name of the backup */
     struct item wanted;
+    struct sought_content content; /* without a path as long as we have no evidence */
     struct waiter *lock;
     struct source_file source;
     struct content_hash *hash; /* of the first `hashed` bytes that have left */
@@ -52,6 +57,7 @@ struct piece_read {
     size_t length;
     char *buffer;
     bool is_for_repair;
+    bool is_lost_row;      /* the primary remembers the version, and so vouches for its hash */
     struct report failure; /* the most telling so far */
 };
 
@@ -196,7 +202,7 @@ try_source(struct piece_read *read, bool decrypts)
     const uint64_t size = self->wanted.row.size;
     const bool is_likely = copy_has(copy, source->item.row.hash) &&
         decrypts != copy_is_plain(copy) && !self->verifies_first;
-    const bool is_costly = size > verified_first_bytes[histories_distance(source->backup->conf)];
+    const bool is_costly = source->backup->route.is_far || size > VERIFIED_FIRST_DISK_BYTES;
 
     source->decrypts = decrypts;
     source->is_verified = false;
@@ -231,26 +237,35 @@ try_sources(struct piece_read *read, struct view items)
     return false;
 }
 
+static void
+pack_question(const struct histories *histories, const struct download *self, enum question kind,
+    struct bytes *question)
+{
+    struct item asked = { .row = self->wanted.row };
+
+    row_rehash(&asked.row, view_of(""));
+    if (kind == ANY_COPIES)
+        copies_question(histories->conf, self->source.backup->index, &self->content, question);
+    else
+        item_pack(&asked, question);
+}
+
 static bool
 search(struct histories *histories, struct piece_read *read, const struct message_read_past *m,
-    bool is_other_form)
+    enum question kind)
 {
     struct source_file *source = &read->download->source;
-    const struct message_item *row = &read->download->wanted.row;
     bool is_found = false;
 
-    source->is_other_form = is_other_form;
+    source->is_other_form = kind == OTHER_FORMS;
     for (size_t i = 0; i < histories->count && !is_found; i++) {
         struct bytes question = { NULL, 0, 0 }, items = { NULL, 0, 0 };
-        struct item asked = { .row = *row };
         struct report report;
 
         source->backup = &histories->backups[i];
         if (!histories_selects(source->backup, m->backup))
             continue;
-        if (source->backup->is_encrypted) /* must not learn a plain hash */
-            row_rehash(&asked.row, view_of(""));
-        item_pack(&asked, &question);
+        pack_question(histories, read->download, kind, &question);
         if (histories_ask(source->backup, read->fiber, bytes_view(&question), &items, &report) ==
             DONE)
             is_found = try_sources(read, bytes_view(&items));
@@ -262,6 +277,19 @@ search(struct histories *histories, struct piece_read *read, const struct messag
     if (!is_found)
         source->backup = NULL;
     return is_found;
+}
+
+/* Return true if the path has really had the wanted version, so that we may search by its hash. */
+static bool
+has_evidence(struct histories *histories, struct piece_read *read,
+    const struct message_read_past *m)
+{
+    struct download *self = read->download;
+
+    for (size_t i = 0; i < histories->count && !self->content.path; i++)
+        if (histories_selects(&histories->backups[i], m->backup))
+            evidence_of_backup(&histories->backups[i], read->fiber, &self->wanted, &self->content);
+    return self->content.path;
 }
 
 /* Hash a piece that continues the download. False: earlier pieces are wrong, or may be wrong. */
@@ -293,7 +321,15 @@ check_piece(struct download *self, const struct piece_read *read)
 static bool
 takes_other_forms(const struct piece_read *read)
 {
-    return read->is_for_repair || read->download->wanted.row.mac == 0;
+    return read->is_for_repair || (read->download->wanted.row.mac == 0 && !read->is_lost_row);
+}
+
+static bool
+find_source(struct histories *histories, struct piece_read *read, const struct message_read_past *m)
+{
+    return search(histories, read, m, OWN_COPIES) ||
+        (has_evidence(histories, read, m) && search(histories, read, m, ANY_COPIES)) ||
+        (takes_other_forms(read) && search(histories, read, m, OTHER_FORMS));
 }
 
 static enum outcome
@@ -304,9 +340,7 @@ read_piece(struct histories *histories, struct piece_read *read, const struct me
     const bool continues = self->source.backup && read->offset > 0 && read->length > 0 &&
         (self->source.is_verified || read->offset == self->hashed);
 
-    if (!(continues && fetch(read, read->offset, read->length)) &&
-        !search(histories, read, m, false) &&
-        !(takes_other_forms(read) && search(histories, read, m, true)))
+    if (!(continues && fetch(read, read->offset, read->length)) && !find_source(histories, read, m))
         return report_set(report, REFUSED, CAUSE_DAMAGED, "no backup has this version of %s%s%s",
             path_excerpt(self->wanted.path).text, read->failure.text[0] ? ": " : "",
             read->failure.text);
@@ -368,6 +402,9 @@ download_job(struct fiber *fiber, void *owner, void *take_envelope, struct repor
 
     *report = (struct report){ .cause = CAUSE_NONE };
     self->verifies_first |= read.is_for_repair;
+    read.is_lost_row = m->backup.length == 0 &&
+        evidence_of_primary(body_view(envelope_body(envelope)), histories->conf->keys,
+            &self->wanted, &self->content);
     read.length = (size_t) MIN(MIN(m->length, CHUNK_BYTES), row->size - read.offset);
     if (!pool_lock(&self->lock, &waiter))
         outcome = report_cancelled(report);

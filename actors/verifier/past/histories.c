@@ -26,6 +26,7 @@ add_backup(struct histories *self, unsigned b)
     struct report ignored;
 
     backup->conf = conf;
+    backup->index = b;
     backup->is_encrypted = form.encrypts;
     backup->keys = form.keys;
     backup->route = (struct proxy_route){ .host = self->host,

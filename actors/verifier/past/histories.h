@@ -6,10 +6,13 @@
  *
  *     histories.c  the backups, and a job for each request
  *     listing.c    LIST_PAST: asks all backups, and merges their rows (actors/past/past.h)
+ *     lost_rows.c  adds the versions that only the primary remembers
  *     download.c   READ_PAST, READ_VERSION: finds a file with the row's hash on any backup
+ *     evidence.c   tells whether a path has really had the version that a client names
  */
 #include "actors/encryption/form.h"
 #include "actors/past/past.h"
+#include "actors/verifier/copies.h"
 #include "actors/verifier/proxy.h"
 #include "conf/conf.h"
 
@@ -18,6 +21,7 @@ enum distance { ON_DISK, AT_WORKER, IN_BUCKET };
 /* A backup with a manifest. */
 struct histories_backup {
     const struct conf_backend *conf;
+    unsigned index; /* in the configuration */
     struct proxy_route route;
     struct keys *keys; /* of the workspace; or NULL */
     bool is_encrypted;
@@ -44,12 +48,17 @@ bool histories_fits(const struct histories *, const struct conf *); /* has the s
 void histories_receive(struct histories *, struct envelope *);      /* a request, or an ACCESSED */
 void histories_work(struct histories *);
 
-/* For the other two files. An empty name selects every backup. */
+/* For the other files. An empty name selects every backup. */
 bool histories_selects(const struct histories_backup *, struct view name);
 enum distance histories_distance(const struct conf_backend *);
 enum outcome histories_ask(struct histories_backup *, struct fiber *, struct view question,
     struct bytes *answer, struct report *);
 fiber_job listing_job, download_job; /* each takes an envelope */
 void downloads_drop(struct histories *);
+/* Return true if the LOST_ROW, or the backup, has this row of the path, and describe the content. */
+bool evidence_of_primary(struct view lost_row, struct keys *, const struct item *wanted,
+    struct sought_content *);
+bool evidence_of_backup(struct histories_backup *, struct fiber *, const struct item *wanted,
+    struct sought_content *);
 
 #endif

@@ -9,6 +9,7 @@
 #include "actors/encryption/mac.h"
 #include "actors/reader/reader.h"
 #include "actors/verifier/browse.h"
+#include "actors/verifier/past/lost_rows.h"
 #include "base/clock.h"
 
 #include <inttypes.h>
@@ -24,6 +25,7 @@ struct past_listing {
     uint64_t plain_ns; /* as in REACH; UINT64_MAX: no row needs a MAC */
     struct bytes question;
     struct history_query query;
+    struct lost_rows lost;
 
     /* For each backup in `histories`. */
     struct history_page pages[BACKUPS_MAX];
@@ -44,7 +46,8 @@ reached_ns(const struct past_listing *self, uint64_t serial, const struct messag
     struct message message;
     const struct message_reach *m = &message.reach;
 
-    for (struct view rest = self->reaches; rest.length > 0 && message_next(&rest, &message);) {
+    for (struct view rest = self->reaches;
+         rest.length > 0 && message_next(&rest, &message) && message.tag == REACH;) {
         if (m->backup == serial && span->reached_seq == m->newest_seq)
             return UINT64_MAX;
         if (m->backup == serial && span->reached_seq == m->recovery_seq)
@@ -62,7 +65,9 @@ plain_ns_of(const struct past_listing *self)
 
     if (!mac_is_required(self->histories->conf) || self->asked->backup.length > 0)
         return UINT64_MAX;
-    return rest.length > 0 && message_next(&rest, &message) ? message.reach.plain_ns : 0;
+    return rest.length > 0 && message_next(&rest, &message) && message.tag == REACH
+        ? message.reach.plain_ns
+        : 0;
 }
 
 /* Leave out the answer of a backup with a forged version. */
@@ -222,7 +227,7 @@ is_unvouched(const struct past_listing *self, const struct message_item *row, ui
 
 /*
  * Complete the entry from the row, and append the entry. `witnesses` has a bit for each backup with
- * that row. False: the page is full.
+ * that row, and none for the primary's own. False: the page is full.
  */
 static bool
 add_entry(struct past_listing *self, struct message_past_entry m, struct message_item row,
@@ -251,7 +256,8 @@ add_entry(struct past_listing *self, struct message_past_entry m, struct message
     m.attributes = attributes_if_valid(&attributes);
     m.row = bytes_view(&packed);
     m.is_excluded = row.excluded;
-    m.is_unvouched = is_unvouched(self, &row, witnesses);
+    m.is_unvouched = witnesses != 0 && is_unvouched(self, &row, witnesses);
+    m.is_awaited = lost_rows_await(&self->lost, row.path);
     m.has_hash = hash.length == CONTENT_HASH_BYTES && row.hash.length > 0 &&
         form_recognizes(keys, path, (const uint8_t *) hash.at, row.hash);
     message_append(&(struct message){ .tag = PAST_ENTRY, .past_entry = m }, &self->body);
@@ -276,18 +282,20 @@ static bool
 add_change(void *context, const struct past_change *change)
 {
     struct past_listing *self = context;
+    const struct lost_row *lost = lost_rows_find(&self->lost, &change->item.row);
+    const uint64_t holders = change->holders | (lost ? lost->holders : 0);
     struct bytes names = { NULL, 0, 0 };
     bool has_room;
 
     for (size_t i = 0; i < self->histories->count; i++)
-        if (change->holders >> i & 1) {
+        if (holders >> i & 1) {
             bytes_add_text(&names, names.length > 0 ? ", " : "");
             bytes_add_text(&names, self->histories->backups[i].conf->name);
         }
     /* The disks come first, so if one of them has the change, this is its row. */
     has_room = add_entry(self,
         (struct message_past_entry){ .has_gap = change->has_gap, .backups = bytes_view(&names) },
-        change->item.row, change->backups);
+        change->item.row, lost && !lost->is_known ? 0 : change->backups);
     bytes_free(&names);
     return has_room;
 }
@@ -300,15 +308,16 @@ add_entries(struct past_listing *self)
 
     if (self->query.rows == ROWS_ALL) {
         struct past_position next = { .path = "" };
-        const bool has_more =
-            past_merge_changes(self->pages, count, &self->query, add_change, self, &next);
+        const bool has_more = lost_rows_merge_changes(&self->lost, self->pages, count, &self->query,
+            add_change, self, &next);
 
         snprintf(self->after, sizeof self->after, "%" PRIu64 "%s", next.until_ns, next.path);
         return has_more;
     }
     for (size_t i = 0; i < count && self->query.rows == ROWS_LAST; i++)
         self->pages[i].span = (struct history_span){ .reached_ns = 0 }; /* no point hides a row */
-    return past_merge_pages(self->pages, count, &self->query, add_path, self, self->after);
+    return lost_rows_merge_pages(&self->lost, self->pages, count, &self->query, add_path, self,
+        self->after);
 }
 
 static void
@@ -350,7 +359,9 @@ listing_job(struct fiber *fiber, void *histories, void *take_envelope, struct re
                            .at_ns = m->at_ns,
                            .is_consistent = m->is_consistent } },
         &self->question);
-    if (ask_backups(self, fiber))
+    lost_rows_init(&self->lost, self->reaches, m->backup.length == 0 && !self->query.is_consistent);
+    if (ask_backups(self, fiber) &&
+        lost_rows_locate(&self->lost, histories, fiber, self->pages, &self->query))
         send_page(self);
     else
         outcome = report_set(report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");
@@ -358,6 +369,7 @@ listing_job(struct fiber *fiber, void *histories, void *take_envelope, struct re
         browse_refuse(self->histories->host, m->id, outcome, report);
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         history_page_fini(&self->pages[i]);
+    lost_rows_fini(&self->lost);
     bytes_free(&self->question);
     envelope_close(&envelope);
     free(after);

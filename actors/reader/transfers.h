@@ -1,0 +1,42 @@
+#ifndef ACTORS_READER_TRANSFERS_H
+#define ACTORS_READER_TRANSFERS_H
+/*
+ * transfers - hashes a placeholder's content on its way to a client, so that it leaves a bucket or a
+ * worker only once.
+ *
+ * This is for READs with `verifies`, whose client can begin again. A *transfer* is one
+ * client's pieces of one file, in order from the first byte. They need no verification of their
+ * copy, because the last piece leaves only if all of them together have the row's hash. If they do
+ * not, the client's next attempt gets only verified copies, like any piece outside a transfer.
+ *
+ * The verifier's own hash of each copy would not be enough:
+ *
+ *     1. A worker sends a wrong first piece, and then fails.
+ *     2. A second backup has a right copy, and sends all other pieces.
+ *     3. Nobody has hashed the first piece, and the client takes the file for complete.
+ *
+ * Test: a_wrong_beginning_is_not_completed_from_another_backup, in content_once_story.py.
+ */
+#include "actors/reader/source.h"
+
+/* Start with zeros. */
+struct transfers {
+    struct transfer *all; /* the least recently used first */
+    size_t count;
+};
+
+void transfers_fini(struct transfers *); /* after the end of all jobs */
+
+/* One READ. The fields after `client` are the arguments of source_read(). */
+struct transfer_piece {
+    uint64_t client; /* as in READ_REQUEST */
+    struct source_options options;
+    struct reading *reading;
+    struct source_receipt *receipt;
+};
+
+/* Like source_read(). Call it before the job first waits, because that keeps the pieces in order. */
+enum outcome transfers_read(struct transfers *, struct sources *, struct fiber *,
+    struct transfer_piece, struct report *);
+
+#endif
