@@ -32,6 +32,7 @@ folders_fini(struct folders *self)
         free(folder->baseline);
         free(folder->left_out_paths);
         free_list(folder->missing);
+        free_list(folder->released);
     }
     free(self->at);
     *self = (struct folders){ NULL, 0 };
@@ -63,8 +64,8 @@ take_folder(void *context, const struct message *message, struct texts *texts)
     self->at = memory_resize(self->at, (self->count + 1) * sizeof *self->at);
     self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
         view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in), view_dup(m->baseline),
-        view_dup(m->left_out_paths), split_list(m->missing), split_list(m->excludes),
-        split_list(m->includes), health_code_find(m->code) };
+        view_dup(m->left_out_paths), split_list(m->missing), split_list(m->released),
+        split_list(m->excludes), split_list(m->includes), health_code_find(m->code) };
     return READ_ON;
 }
 

@@ -25,6 +25,7 @@ struct folder {
      */
     char *uri, *directory, *trouble, *held_paths, *lost_in, *baseline, *left_out_paths;
     char **missing;        /* files whose content the server has lost; ends with NULL */
+    char **released;       /* held paths that an undo explains; likewise */
     char **excludes;       /* patterns; ends with NULL */
     char **includes;       /* likewise */
     enum health_code code; /* of the trouble */

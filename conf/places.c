@@ -1,5 +1,6 @@
 #include "conf/places.h"
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 #include <dirent.h>
@@ -456,4 +457,24 @@ places_has_other_owner(const char *workspace)
 
     free(lock);
     return is_locked_out;
+}
+
+uint64_t
+places_disk_depth(const char *directory)
+{
+    struct stat below, above;
+    uint64_t depth = 0;
+
+    for (const char *slash = directory; (slash = strchr(slash, '/')) && slash[1]; slash++)
+        depth++;
+    if (stat(directory, &below) != 0)
+        return 0;
+    for (struct view path = view_of(directory); depth > 0; depth--) {
+        path = path_parent(path);
+        AUTO_FREE char *parent = view_dup(depth > 1 ? path : view_of("/"));
+
+        if (stat(parent, &above) == 0 && above.st_dev != below.st_dev)
+            break;
+    }
+    return depth;
 }

@@ -20,6 +20,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 struct resolved_path {
     char *name;             /* without symbolic links */
@@ -88,6 +89,11 @@ void mounts_read(struct mounts *);
  */
 const struct mount *mounts_find(const struct mounts *, const char *path);
 void mounts_free(struct mounts *);
+/*
+ * Return the number of leading names in a directory's path that lead to the top of its file system; 0 for
+ * that of "/". The mount table would not do, because a service's sandbox has mounts of its own.
+ */
+uint64_t places_disk_depth(const char *directory);
 
 /*
  * Return a path without links, ".", ".." and empty parts, on the heap. Missing directories stay in

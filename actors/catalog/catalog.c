@@ -696,6 +696,19 @@ catalog_text(struct catalog *self, const char *name)
     return text;
 }
 
+struct bytes
+catalog_bytes(struct catalog *self, const char *name)
+{
+    sqlite3_stmt *statement = catalog_begin(self, BYTES_GET);
+    struct bytes bytes = {};
+
+    catalog_bind_text(statement, 1, name);
+    if (catalog_step(statement))
+        bytes_add(&bytes, catalog_column_bytes(statement, 0));
+    catalog_end_or_break(self, statement);
+    return bytes;
+}
+
 void
 catalog_note_bytes(struct catalog *self, const char *name, struct view bytes)
 {

@@ -170,6 +170,7 @@ void catalog_note_number(struct catalog *, const char *name,
     uint64_t); /* a failure breaks the catalog */
 /* Named texts and bytes. The caller frees the result, which is empty if unset. */
 char *catalog_text(struct catalog *, const char *name);
+struct bytes catalog_bytes(struct catalog *, const char *name);
 void catalog_note_bytes(struct catalog *, const char *name, struct view);
 /* Named bytes of any length that tell about content, and so are encrypted like the hashes. */
 struct bytes catalog_secret(struct catalog *, const char *name);

@@ -9,7 +9,7 @@
 
 #define MAC_ACCOUNT "/mac" /* no real account has a slash */
 
-enum purpose { FOR_ROW = 1, FOR_SHARE, FOR_POINT, FOR_PLAIN_TIME };
+enum purpose { FOR_ROW = 1, FOR_SHARE, FOR_POINT, FOR_PLAIN_TIME, FOR_FOLDERS };
 
 struct keys *
 mac_keys(const struct conf *conf)
@@ -119,6 +119,39 @@ mac_fits_plain_time(struct keys *keys, uint64_t until_ns, uint64_t mac)
 {
     for (unsigned root = 0; root < keys_count(keys); root++)
         if (plain_time_mac(keys, root, until_ns) == mac)
+            return true;
+    return false;
+}
+
+/* ---- watched folders ----------------------------------------------------------------------- */
+
+static uint64_t
+folders_mac(struct keys *keys, unsigned root, const struct message_folder_record *head,
+    struct view alarms, struct view homes)
+{
+    struct bytes text = {};
+
+    add_number(&text, FOR_FOLDERS);
+    add_number(&text, head->seq);
+    add_number(&text, head->made_ns);
+    add_string(&text, alarms);
+    add_string(&text, homes);
+    return conclude(keys, root, &text);
+}
+
+uint64_t
+mac_of_folders(struct keys *keys, const struct message_folder_record *head, struct view alarms,
+    struct view homes)
+{
+    return folders_mac(keys, 0, head, alarms, homes);
+}
+
+bool
+mac_fits_folders(struct keys *keys, const struct message_folder_record *head, struct view alarms,
+    struct view homes)
+{
+    for (unsigned root = 0; root < keys_count(keys); root++)
+        if (folders_mac(keys, root, head, alarms, homes) == head->mac)
             return true;
     return false;
 }

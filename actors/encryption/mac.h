@@ -42,6 +42,12 @@ bool mac_find_root(struct keys *, const struct message_item *, unsigned *root);
 uint64_t mac_of_plain_time(struct keys *, uint64_t until_ns);
 bool mac_fits_plain_time(struct keys *, uint64_t until_ns, uint64_t mac);
 
+/* A backup that could forge an alarm could have the user undo any work (actors/manifest/folder_record.h). */
+uint64_t mac_of_folders(struct keys *, const struct message_folder_record *, struct view alarms,
+    struct view homes);
+bool mac_fits_folders(struct keys *, const struct message_folder_record *, struct view alarms,
+    struct view homes);
+
 /* The files of a recovery point, which a manifest may list more than once. */
 struct point_files {
     struct bytes packed;

@@ -21,7 +21,9 @@
 struct catalog;
 struct catalog_backup;
 struct catalog_row;
+struct folder_record;
 struct marker;
+struct message_alarm;
 
 /* ---- what the last run has left ------------------------------------------------------------------ */
 
@@ -65,6 +67,16 @@ enum outcome journal_note_accepted(struct catalog *, const char *place_id, struc
 void journal_take_plain_time(struct catalog *, const struct conf *, const struct marker *);
 /* Let the next start pause the backup. */
 void journal_note_paused(struct catalog *, const char *backup);
+
+/* ---- watched folders (actors/manifest/folder_record.h) -------------------------------------------- */
+
+struct bytes journal_folder_record(struct catalog *); /* packed, or empty. The caller frees it */
+/* A recovery has chosen this record. The next start raises these alarms, and ends all others. */
+void journal_note_folder_record(struct catalog *, const struct folder_record *, struct view alarms);
+/* Return those alarms that no start has raised yet. The caller frees them. */
+struct bytes journal_unclaimed_alarms(struct catalog *);
+/* Return true if the folder has a file from after its loss. This may read all its rows. */
+bool journal_has_later_work(struct catalog *, const struct message_alarm *);
 
 /* ---- files that a recovery could not bring back -------------------------------------------------- */
 

@@ -771,6 +771,7 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
     journal_note_refusals(destination->catalog, self->summary.has_refusals);
     history_conclude(self);
     note_backups(self);
+    alarms_conclude(self);
     adopted_conclude(self);
     if (outcome == DONE) /* last, because its notes say nothing about the history */
         outcome = unreplicated_conclude(self, fiber, report);

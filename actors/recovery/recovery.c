@@ -236,7 +236,8 @@ take_steps(struct recovery_run *self, struct fiber *fiber, struct report *report
     if (has_nothing_to_recover(self))
         run_check(self, refuse_empty(self, report), report);
     if (self->destination && self->destination->is_preview) {
-        for_each_path(self, PATHS_ALL);
+        if (for_each_path(self, PATHS_ALL))
+            alarms_conclude(self);
         return;
     }
     if (run_is_in_place(self) && self->outcome == DONE)

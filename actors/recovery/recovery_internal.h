@@ -7,6 +7,7 @@
  *     unseen.c       what a backup that does not answer means for the result
  *     segments.c     reads a manifest ahead
  *     authenticate.c checks MACs
+ *     folder_alarms.c the alarms of watched folders that nobody had answered
  *     kits.c         for a drill: checks the recovery kits, and the operator's copy of the key
  *     kit_search.c   for a new machine: finds the backup with the newest settings
  *     lacking.c      for a drill: the changes that only the catalog knows of
@@ -95,6 +96,7 @@ struct recovery_source {
     bool has_forgery;      /* a row or the recovery point has a wrong MAC */
 
     struct offered_kit kit;
+    struct bytes folder_file; /* empty: it has none that counts */
     struct manifest manifest; /* stays open for kept versions, and for an earlier time */
     struct manifest history;  /* the same with all old rows, once superseded.c needs them */
 
@@ -204,6 +206,8 @@ enum note_kind {
     NOTE_AWAY,
     NOTE_NO_POINT,
     NOTE_FOLDER,
+    NOTE_ALARM,
+    NOTE_ALARMS_UNREAD,
     NOTE_KIT,
     NOTE_KEY_ADVICE,
     NOTE_KINDS
@@ -494,6 +498,10 @@ bool authenticate_point(struct recovery_run *, struct recovery_source *, struct 
 /* Return true if the page is authentic, and report the backup if it is not. */
 bool authenticate_page(struct recovery_run *, struct recovery_source *, const struct history_page *,
     const struct history_query *);
+
+/* folder_alarms.c */
+void alarms_read(struct recovery_run *, struct recovery_source *, struct fiber *);
+void alarms_conclude(struct recovery_run *); /* needs the line */
 
 /* kit_search.c */
 fiber_job kit_search_read;

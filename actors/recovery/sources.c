@@ -123,6 +123,7 @@ sources_close(struct recovery_run *self)
         manifest_close(&source->manifest);
         manifest_close(&source->history);
         bytes_free(&source->kit.sealed);
+        bytes_free(&source->folder_file);
         if (source->place.backend)
             source->place.kind->close(&source->place.backend);
         if (source->redone.backend)
@@ -714,6 +715,8 @@ source_load(struct fiber *fiber, void *run, void *arg, struct report *report)
         outcome = check_guard(self, source, fiber, report);
     if (outcome == DONE && !run_reads_primary(self))
         outcome = read_manifest(self, source, fiber, report);
+    if (outcome == DONE && self->destination && !run_reads_primary(self))
+        alarms_read(self, source, fiber);
     if (source->is_rewound)
         outcome = rewind_bucket(self, source, fiber, report);
     source->has_rows = outcome == DONE;

@@ -86,6 +86,12 @@ static const struct {
     [NOTE_NO_POINT] = { "unconfirmed",
         "no recovery point shows that these backups list every file" },
     [NOTE_FOLDER] = { "folders", "the backups may lack changes of a watched folder" },
+    [NOTE_ALARM] = { "alarms",
+        "these watched folders had lost many files, and nobody had answered the alarm. Their "
+        "newest files may be an attacker's" },
+    [NOTE_ALARMS_UNREAD] = { "unread_alarms",
+        "these backups cannot tell whether a watched folder had an alarm, because their record is "
+        "damaged or unreadable" },
     [NOTE_KIT] = { "kit",
         "these backups lack the present settings. See " CMD "knarr verify" CMD_END },
     [NOTE_KEY_ADVICE] = { "recovery", "advice for a recovery on a new machine" },
@@ -257,8 +263,17 @@ expected_ms(const struct summary *self)
 }
 
 static const char *
-meaning_of(const struct summary *self, size_t kind)
+meaning_of(const struct recovery_run *run, size_t kind)
 {
+    const struct summary *self = &run->summary;
+
+    if (kind == NOTE_ALARM && run_is_in_place(run))
+        return "these watched folders had lost many files, and nobody had answered the alarm. A "
+               "primary serves no versions, so only another backup can undo the loss afterwards";
+    if (kind == NOTE_ALARM && run->destination->extraction)
+        return "these watched folders had lost many files, and nobody had answered the alarm. The "
+               "copied files may be an attacker's, so repeat the command with that time, and with "
+               "another directory for --to";
     if (kind == NOTE_MISSING && self->has_refusals)
         return "those with a reason cannot be stored here, so recover them to another disk. Any "
                "others have no intact copy";
@@ -286,7 +301,7 @@ json_result(const struct recovery_run *run)
         if (self->counts[i] > 0)
             json_object_set_new(notes, kinds[i].name,
                 json_pack("{sI ss sO}", "count", (json_int_t) self->counts[i], "meaning",
-                    meaning_of(self, i), "first", self->names[i]));
+                    meaning_of(run, i), "first", self->names[i]));
     }
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (run->sources[i].has_supplied)

@@ -171,6 +171,8 @@ recovered_show_losses(void *unused, const char *text)
         print_note(&without_log, "missing", missing);
     if (older)
         print_note(&without_log, "older", older);
+    if (json_object_get(notes, "alarms"))
+        print_note(&without_log, "alarms", json_object_get(notes, "alarms"));
     json_decref(json);
     return true;
 }

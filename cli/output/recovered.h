@@ -31,7 +31,7 @@ struct recovered {
 bool recovered_show(void *recovered, const char *json);
 /* Return the closing sentence of a drill that has failed. */
 const char *recovered_failure(const struct recovered *);
-/* For the preview of a promotion: show only the missing and older files of a summary. */
+/* For the preview of a promotion: show only the missing and older files, and the alarms. */
 bool recovered_show_losses(void *unused, const char *json);
 void recovered_warn(const char *text);
 

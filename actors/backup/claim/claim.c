@@ -106,6 +106,7 @@ claim_free(struct claim **self)
     bytes_free(&(*self)->accounts);
     bytes_free(&(*self)->guard);
     bytes_free(&(*self)->kit.sealed);
+    bytes_free(&(*self)->folder_file.record);
     free(*self);
     *self = NULL;
 }

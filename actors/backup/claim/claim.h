@@ -7,9 +7,10 @@
  * another server has taken. So we check the marker before we change anything, and again from time
  * to time, which we call a *renewal*. backends/place/ownership.h has the rules.
  *
- *     opening.c   opens the place and its manifest
- *     claim.c     the marker: is this place ours?
- *     kit.c       stores the recovery kit beside the marker
+ *     opening.c      opens the place and its manifest
+ *     claim.c        the marker: is this place ours?
+ *     kit.c          stores the recovery kit beside the marker
+ *     folder_file.c  stores the record of the watched folders beside the manifest
  */
 #include "actors/backup/core/core.h"
 
@@ -70,5 +71,11 @@ fiber_job claim_renew; /* check the path and the marker, and renew the marker's 
 void on_kit(void *, struct envelope *);
 fiber_job kit_store;                /* a failure only causes a later attempt */
 uint64_t kit_work(struct backup *); /* returns the next due time */
+
+/* folder_file.c */
+void folder_file_take(struct backup *, struct view record); /* the body of a TUNE */
+bool folder_file_is_due(const struct backup *);
+/* Call in each round, before its segment. A full place, or one that refuses the file, is no failure. */
+enum outcome folder_file_store(struct backup *, struct blocking, struct report *);
 
 #endif

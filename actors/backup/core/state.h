@@ -206,6 +206,12 @@ struct stored_kit {
     bool is_storing;
 };
 
+/* The record of the watched folders that the place should have (claim/folder_file.c). */
+struct folder_file {
+    struct bytes record; /* as in the last TUNE */
+    bool is_stored;      /* in this session */
+};
+
 /* What we know about the owner of the place (claim/claim.h). */
 struct claim {
     struct key_holder holder; /* must be first: ask_key() casts it back to the claim */
@@ -227,6 +233,7 @@ struct claim {
     } returned;       /* the last place that has come back after a recovery */
     struct lifecycle_watch lifecycle;
     struct stored_kit kit;
+    struct folder_file folder_file;
     bool lacks_run;   /* the place was too full for the marker with this run of the server */
     bool is_compared; /* of a former primary: the durable manifest describes all its files */
     bool is_rescued;  /* of a lost primary: the marker may lose its line `lost` */

@@ -154,12 +154,16 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
         rounds->pace_ms = clock_ms() - rounds->announced_ms;
         rounds->announced_ms += rounds->pace_ms;
     }
+    if (self->manifest.has_gap) /* the damage may have taken that file, too */
+        self->claim->folder_file.is_stored = false;
     if (manifest_begin_compaction(&self->manifest, !self->jobs.all) || rounds->is_saving)
         announce_again(self);
     point_advance(self);
     jobs_announce(self);
     record_point(self);
-    outcome = claim_prepare_segment(self, backup_place(self, fiber), report);
+    outcome = folder_file_store(self, backup_place(self, fiber), report);
+    if (outcome == DONE)
+        outcome = claim_prepare_segment(self, backup_place(self, fiber), report);
     if (outcome == DONE)
         outcome = manifest_write(&self->manifest, backup_place(self, fiber),
             backup_has_logged_changes(self) ? self->intake : NULL, ++self->number, report);
@@ -259,6 +263,8 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
         outcome = write_segment(self, fiber, report);
     else
         jobs_announce(self); /* only tasks and further attempts */
+    if (outcome == DONE && !writes)
+        outcome = folder_file_store(self, backup_place(self, fiber), report);
     results = begin_flush_of_jobs(self);
     manifest_flushing(&self->manifest);
     rounds->flushes_begun++;
@@ -438,7 +444,8 @@ static bool
 may_log(struct backup *self)
 {
     const bool needs_round = self->rounds.is_urgent || self->rounds.is_full ||
-        claim_precedes_segments(self->claim) || self->rounds.results.length > 0 ||
+        claim_precedes_segments(self->claim) || folder_file_is_due(self) ||
+        self->rounds.results.length > 0 ||
         self->manifest.ready.items.length > LOGGED_ITEMS_BYTES_MAX;
     size_t bytes = 0, rows = 0, unawaited = 0;
 

@@ -169,9 +169,14 @@ folder_alarms_pack(struct journal *journal)
     struct bytes alarms = { NULL, 0, 0 };
 
     for (const struct alarm *self = journal->alarms; self; self = self->next) {
-        const uint64_t undo_ns = alarm_undo(journal, self).at_ns;
-        const struct message_alarm alarm = { view_of(self->path),
-            bursts_earliest_undo_ns(&self->bursts, undo_ns), undo_ns };
+        const struct undo undo = alarm_undo(journal, self);
+        const struct message_alarm alarm = { .path = view_of(self->path),
+            .since_ns = bursts_earliest_undo_ns(&self->bursts, undo.at_ns),
+            .undo_ns = undo.at_ns,
+            .end_ns = undo.ended_ns,
+            .earlier_ns = undo.earlier_ns,
+            .lost = MAX(alarm_lost_files(journal, self), 1),
+            .overwrites = undo.overwrites };
 
         if (alarm_lost_files(journal, self) > 0 || alarm_count_loss(self).is_large)
             message_append(&(struct message){ .tag = FOLDER_ALARM, .alarm = alarm }, &alarms);

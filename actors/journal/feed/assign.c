@@ -189,6 +189,8 @@ feeds_close(struct journal *self)
         feed_fini(&self->feeds->at[b]);
     bytes_free(&self->feeds->early_changes);
     bytes_free(&self->feeds->kit.sealed);
+    bytes_free(&self->feeds->folder_record.packed);
+    bytes_free(&self->feeds->folder_record.unclaimed);
     free(self->feeds);
 }
 

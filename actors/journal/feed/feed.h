@@ -192,6 +192,17 @@ void macs_note_change(struct journal *, uint64_t seq, uint64_t old_digest);
 void macs_follow_settings(struct journal *);                  /* at a start */
 void macs_complete_marker(struct journal *, struct marker *); /* for a backup */
 
+/* folder_records.c */
+/* Return the FOLDER_ALARMs that a recovery has found, and that no watched folder has taken over yet. */
+struct view folder_records_unclaimed(struct journal *);
+void folder_records_drop_unclaimed(struct journal *, const char *path);
+/* Return true once after a recovery has left a record. All other alarms have then ended. */
+bool folder_records_take_recovered(struct journal *);
+/* Find the alarm of a folder, as the backups get it. */
+bool folder_records_alarm(struct journal *, const char *path, struct message_alarm *);
+struct message_folder_home folder_records_home(struct journal *, const char *path);
+void folder_records_note_home(struct journal *, const struct message_folder_home *);
+
 /* kits.c */
 void kits_renew(struct journal *); /* send a changed kit to all backups */
 

@@ -39,6 +39,12 @@ struct feeds {
         uint8_t hash[CONTENT_HASH_BYTES]; /* of the plain kit */
         uint64_t checked_ms;
     } kit;
+    struct sent_record { /* folder_records.c */
+        bool is_loaded;
+        struct bytes packed, unclaimed;
+        uint64_t made_ns, epoch; /* of the record; with the epoch 0, it is outdated */
+        uint64_t position;       /* the end of the catalog when we last looked for news */
+    } folder_record;
 };
 
 /* Return the offer of the row at this position, or NULL. */
@@ -50,6 +56,9 @@ feed_offer_at(const struct feed *feed, uint64_t position)
     HASH_FIND(hh, feed->session.offers, &position, sizeof position, offer);
     return offer;
 }
+
+/* folder_records.c: return the packed record of this moment, which is empty if no folder was ever watched. */
+struct view folder_records_current(struct journal *);
 
 /* leader.c */
 void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);

@@ -18,7 +18,6 @@
 
 #include "actors/backup/core/alarms.h"
 #include "actors/backup/core/presence.h"
-#include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
@@ -262,30 +261,16 @@ current_rate(const struct feed *feed)
             : LIMIT_BYTES];
 }
 
-/* Note that the backup gets these alarms. Return true if it has had other ones. */
-static bool
-note_alarms(struct journal *self, unsigned b, struct view alarms)
-{
-    uint8_t *known = self->feeds->at[b].alarms_hash, hash[CONTENT_HASH_BYTES];
-    bool is_new;
-
-    content_hash_of(alarms, hash);
-    is_new = memcmp(known, hash, sizeof hash) != 0;
-    memcpy(known, hash, sizeof hash);
-    return is_new;
-}
-
 void
 limits_send(struct journal *self, unsigned b)
 {
     const struct conf *conf = self->conf;
     const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
     const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
-    struct bytes alarms = folder_alarms_pack(self);
     struct body body;
 
-    note_alarms(self, b, bytes_view(&alarms));
-    body_take(&body, &alarms);
+    body_copy(&body, folder_records_current(self));
+    self->feeds->at[b].record_ns = self->feeds->folder_record.made_ns;
     self->feeds->at[b].rate = current_rate(&self->feeds->at[b]);
     feed_post(self, b,
         (struct message){ .tag = TUNE,
@@ -310,26 +295,21 @@ limits_send(struct journal *self, unsigned b)
 void
 limits_follow_alarms(struct journal *self)
 {
-    struct bytes alarms = folder_alarms_pack(self);
-
     for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->feeds->at[b].assignment > 0 && note_alarms(self, b, bytes_view(&alarms)))
+        if (self->feeds->at[b].assignment > 0 && folder_records_current(self).length > 0 &&
+            self->feeds->at[b].record_ns != self->feeds->folder_record.made_ns)
             limits_send(self, b);
-    bytes_free(&alarms);
 }
 
 enum outcome
 limits_check_prune(struct journal *self, const char *path, uint64_t before_ns,
     struct report *report)
 {
-    struct bytes alarms = folder_alarms_pack(self);
     struct message_alarm alarm;
-    const enum outcome outcome = alarms_hold(bytes_view(&alarms), path, before_ns, &alarm)
+
+    return alarms_hold(folder_records_current(self), path, before_ns, &alarm)
         ? alarm_refuse(&alarm, before_ns != UINT64_MAX, report)
         : DONE;
-
-    bytes_free(&alarms);
-    return outcome;
 }
 
 void

@@ -113,15 +113,15 @@ struct feed {
     uint64_t behind_ms;   /* the backup had all rows until this clock_ms(); 0: unknown */
     uint64_t received_ms; /* by journal_listening_ms() */
     uint64_t probe_ms;
-    char address[48];                        /* as in LAG */
-    struct version_usage versions;           /* as in PROGRESS */
-    struct lifecycle lifecycle;              /* as in PROGRESS */
-    struct report refusal;                   /* as in PROGRESS */
-    bool is_lost_primary;                    /* as in PROGRESS */
-    bool awaits_report;                      /* after an ASSIGN; the cursor may differ */
-    struct report down;                      /* an empty text: the backup has reported no fault */
-    uint64_t limits[LIMIT_NUMBERS], rate;    /* limits.c; the rate of the last TUNE */
-    uint8_t alarms_hash[CONTENT_HASH_BYTES]; /* of its body */
+    char address[48];                     /* as in LAG */
+    struct version_usage versions;        /* as in PROGRESS */
+    struct lifecycle lifecycle;           /* as in PROGRESS */
+    struct report refusal;                /* as in PROGRESS */
+    bool is_lost_primary;                 /* as in PROGRESS */
+    bool awaits_report;                   /* after an ASSIGN; the cursor may differ */
+    struct report down;                   /* an empty text: the backup has reported no fault */
+    uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
+    uint64_t record_ns;                   /* `made_ns` of its record of the folders */
     struct backlog backlog;
     struct {
         uint64_t changes, applied, bytes, superseded, excluded, failures, older;

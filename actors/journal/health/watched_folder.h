@@ -50,4 +50,11 @@ bool folder_is_away(struct journal *, struct watched_folder *); /* has left, and
 uint64_t folder_last_sync_ns(struct journal *, const struct watched_folder *);
 void folder_review_alarm(struct journal *, struct watched_folder *);
 
+/* folder_undone.c */
+void folder_undone_follow(struct journal *, const struct watched_folder *, bool is_current);
+void folder_undone_forget(struct journal *, const struct watched_folder *);
+/* Return the held paths of the report that may change, as in FOLDER. The caller frees them. */
+struct bytes folder_undone_release(struct journal *, const struct watched_folder *,
+    const struct message_folder_report *);
+
 #endif

@@ -8,6 +8,8 @@
  *     suspect ──other content, or no local file──▶ held ──accept──▶ removed or replaced
  *        └──────────equal──────▶ dropped ◀──equal───┘
  *
+ * The server also accepts a held path by itself, if the undo of a loss explains the difference.
+ *
  * A protected path is neither removed nor replaced. Nothing else makes a path suspect, so once a file
  * was equal on both sides, all its changes go on.
  */
@@ -62,10 +64,14 @@ protection_note(struct watcher *self, const char *path, struct protection_look l
 {
     const enum difference difference = compare_sides(&look);
 
-    if (difference == SIDES_AGREE)
+    if (difference == SIDES_AGREE) {
         job_drop(&self->protected, job_find(self->protected, path));
-    else if (difference == SIDES_DIFFER && protection_covers(self, path))
-        job_add(&self->protected, path)->is_held = true;
+    } else if (difference == SIDES_DIFFER && protection_covers(self, path)) {
+        struct watch_job *job = job_add(&self->protected, path);
+
+        job->is_held = true;
+        job->is_removal = !look.local;
+    }
 }
 
 void
@@ -206,4 +212,36 @@ protection_list_held(const struct watcher *self, char lines[FOLDER_LIST_BYTES])
     lines[0] = '\0';
     visit_held(self, add_line, &list);
     return list.count;
+}
+
+/* ---- the undo of a loss (actors/journal/health/folder_undone.c) ------------------------------- */
+
+struct bytes
+protection_pack_held(const struct watcher *self, bool are_removals)
+{
+    struct bytes paths = {};
+
+    for (const struct watch_job *job = self->protected; job && self->has_compared;
+         job = job->hh.next) {
+        const struct view path = { job->path, strlen(job->path) + 1 };
+
+        if (!job->is_held || job->is_removal != are_removals)
+            continue;
+        if (paths.length + path.length > FOLDER_LIST_BYTES)
+            break;
+        bytes_add(&paths, path);
+    }
+    return paths;
+}
+
+void
+protection_release(struct watcher *self, char *const *paths)
+{
+    for (; *paths; paths++) {
+        struct watch_job *job = job_find(self->protected, *paths);
+
+        if (job)
+            work_add_cleared(self, job->path, BACKGROUND);
+        job_drop(&self->protected, job);
+    }
 }

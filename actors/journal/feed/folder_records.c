@@ -1,0 +1,212 @@
+/*
+ * folder_records - makes the record of the watched folders that each backup gets in its TUNE, and
+ * stores (actors/manifest/folder_record.h).
+ *
+ * The catalog has the newest record, too, so that a recovery can compare it with those of the backups.
+ * The recovery leaves the winner there, and its alarms are *unclaimed* until the server watches their
+ * folders. Without the old settings, that takes until the operator adds them again. Meanwhile they stay
+ * in the record, so that no version expires.
+ */
+#include "actors/journal/feed/feed_internal.h"
+
+#include "actors/encryption/mac.h"
+#include "actors/journal/alarm/alarm.h"
+#include "actors/journal/core/numbers.h"
+#include "actors/manifest/folder_record.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+
+#include <sys/param.h>
+
+#define NEWEST_RECORD "folders/record"
+#define UNCLAIMED "folders/unclaimed"
+#define IS_RECOVERED "folders/recovered" /* 1: no server has seen the recovery's record yet */
+
+/* Each prefix is followed by the path of a folder's copy. The numbers are those of FOLDER_HOME. */
+#define HOME_MACHINE "folder:home-machine:"
+#define HOME_DISK "folder:home-disk:"
+
+static void
+save_home(struct catalog *catalog, const struct message_folder_home *home)
+{
+    AUTO_FREE char *machine = memory_print(HOME_MACHINE "%.*s", VIEW(home->path));
+    AUTO_FREE char *disk = memory_print(HOME_DISK "%.*s", VIEW(home->path));
+
+    catalog_note_number(catalog, machine, home->machine);
+    catalog_note_number(catalog, disk, home->disk_depth);
+}
+
+/* ---- for a recovery ------------------------------------------------------------------------ */
+
+struct bytes
+journal_folder_record(struct catalog *catalog)
+{
+    return catalog_bytes(catalog, NEWEST_RECORD);
+}
+
+struct bytes
+journal_unclaimed_alarms(struct catalog *catalog)
+{
+    return catalog_bytes(catalog, UNCLAIMED);
+}
+
+void
+journal_note_folder_record(struct catalog *catalog, const struct folder_record *record,
+    struct view alarms)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = folder_record_pack(record);
+    struct view homes = record->homes;
+    struct message_folder_home home;
+
+    while (packed_homes_next(&homes, &home))
+        save_home(catalog, &home);
+    catalog_note_bytes(catalog, NEWEST_RECORD, bytes_view(&packed));
+    catalog_note_bytes(catalog, UNCLAIMED, alarms);
+    catalog_note_number(catalog, IS_RECOVERED, true);
+}
+
+static bool
+find_later_file(void *after_ns, const struct catalog_row *row)
+{
+    uint64_t *ns = after_ns;
+
+    if (row_is_file(row) && row->changed_ns > *ns)
+        *ns = UINT64_MAX;
+    return *ns != UINT64_MAX;
+}
+
+bool
+journal_has_later_work(struct catalog *catalog, const struct message_alarm *alarm)
+{
+    AUTO_FREE char *path = view_dup(alarm->path);
+    uint64_t after_ns = alarm->end_ns;
+
+    catalog_brief_rows_below(catalog, path, 0, find_later_file, &after_ns);
+    return after_ns == UINT64_MAX;
+}
+
+/* ---- homes, and unclaimed alarms ----------------------------------------------------------- */
+
+struct message_folder_home
+folder_records_home(struct journal *self, const char *path)
+{
+    return (struct message_folder_home){ .path = view_of(path),
+        .machine = journal_folder_number(self, HOME_MACHINE, path),
+        .disk_depth = journal_folder_number(self, HOME_DISK, path) };
+}
+
+void
+folder_records_note_home(struct journal *self, const struct message_folder_home *home)
+{
+    AUTO_FREE char *path = view_dup(home->path);
+    const struct message_folder_home old = folder_records_home(self, path);
+
+    if (home->machine == old.machine && home->disk_depth == old.disk_depth)
+        return;
+    save_home(self->catalog, home);
+    self->feeds->folder_record.epoch = 0;
+}
+
+static struct sent_record *
+loaded(struct journal *self)
+{
+    struct sent_record *sent = &self->feeds->folder_record;
+
+    if (!sent->is_loaded) {
+        sent->packed = journal_folder_record(self->catalog);
+        sent->unclaimed = journal_unclaimed_alarms(self->catalog);
+    }
+    sent->is_loaded = true;
+    return sent;
+}
+
+struct view
+folder_records_unclaimed(struct journal *self)
+{
+    return bytes_view(&loaded(self)->unclaimed);
+}
+
+void
+folder_records_drop_unclaimed(struct journal *self, const char *path)
+{
+    struct sent_record *sent = loaded(self);
+    struct view rest = bytes_view(&sent->unclaimed);
+    struct message_alarm alarm;
+    struct bytes others = {};
+
+    while (packed_alarms_next(&rest, &alarm))
+        if (!view_is(alarm.path, path))
+            packed_alarms_append(&others, &alarm);
+    bytes_free(&sent->unclaimed);
+    sent->unclaimed = others;
+    catalog_note_bytes(self->catalog, UNCLAIMED, bytes_view(&others));
+}
+
+bool
+folder_records_take_recovered(struct journal *self)
+{
+    const bool is_recovered = catalog_number(self->catalog, IS_RECOVERED);
+
+    if (is_recovered)
+        catalog_note_number(self->catalog, IS_RECOVERED, false);
+    return is_recovered;
+}
+
+/* ---- the record ---------------------------------------------------------------------------- */
+
+static struct bytes
+pack_homes(struct journal *self)
+{
+    struct bytes homes = {};
+
+    for (size_t i = 0; i < self->conf->folder_count; i++)
+        message_append(
+            &(struct message){ .tag = FOLDER_HOME,
+                .folder_home = folder_records_home(self, self->conf->folders[i].target) },
+            &homes);
+    return homes;
+}
+
+/* The new record must be newer than the last one, even if the clock has gone back. */
+static void
+make_record(struct journal *self, struct view alarms, uint64_t last_ns)
+{
+    struct sent_record *sent = &self->feeds->folder_record;
+    [[gnu::cleanup(bytes_free)]] struct bytes homes = pack_homes(self);
+    struct keys *keys = mac_keys(self->conf);
+    struct folder_record record = {
+        .head = { .seq = journal_done_seq(self), .made_ns = MAX(clock_wall_ns(), last_ns + 1) },
+        .alarms = alarms,
+        .homes = bytes_view(&homes),
+    };
+
+    record.head.mac = keys ? mac_of_folders(keys, &record.head, alarms, record.homes) : 0;
+    bytes_free(&sent->packed);
+    sent->packed = folder_record_pack(&record);
+    sent->made_ns = record.head.made_ns;
+    sent->epoch = self->epoch;
+    catalog_note_bytes(self->catalog, NEWEST_RECORD, bytes_view(&sent->packed));
+}
+
+struct view
+folder_records_current(struct journal *self)
+{
+    const struct sent_record *sent = loaded(self);
+    const struct folder_record last = folder_record_parse(bytes_view(&sent->packed));
+    [[gnu::cleanup(bytes_free)]] struct bytes alarms = {};
+
+    if (self->standby || (sent->packed.length == 0 && self->conf->folder_count == 0))
+        return view_of("");
+    alarms = folder_alarms_pack(self);
+    bytes_add(&alarms, bytes_view(&sent->unclaimed));
+    if (sent->epoch != self->epoch || !view_equal(bytes_view(&alarms), last.alarms))
+        make_record(self, bytes_view(&alarms), last.head.made_ns);
+    return bytes_view(&sent->packed);
+}
+
+bool
+folder_records_alarm(struct journal *self, const char *path, struct message_alarm *alarm)
+{
+    return packed_alarms_find(folder_record_parse(folder_records_current(self)).alarms, path,
+        alarm);
+}
