@@ -17,8 +17,7 @@ from support.manifest import ITEM
 from support.metadata import Client
 from support.placeholders import photo
 from support.trees import URI, make
-from support.versions import moment, now, versions
-from support.workers import FAR, Worker
+from support.versions import now, versions
 
 PHOTOS = {"2023/a.jpg": photo(1), "2023/b.jpg": photo(2, 2_500_000), "2023/deep/c.txt": b"small", "other/d.jpg": photo(3)}
 IN_ROME = {name.removeprefix("2023/"): content for name, content in PHOTOS.items() if name.startswith("2023/")}
@@ -236,7 +235,7 @@ def test_a_forged_row_gives_nothing_and_reveals_nothing(site, encrypts, is_lost_
     begin(site, encrypts)
     site.knarr("put", "-", "secret", "--wait", stdin=secret)
     [theirs] = past(site, "/default/resources/secret")
-    theirs = dict(zip(ITEM, msgpack.unpackb(theirs[ROW])))
+    theirs = dict(zip(ITEM, msgpack.unpackb(theirs[ROW]), strict=False))
     mine, at_ns = TOP + "/2023/a.jpg", time.time_ns()
     if is_lost_row:
         mine, at_ns = TOP + "/Rome/a.jpg", rename_unseen(site)[1]
