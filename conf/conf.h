@@ -143,6 +143,7 @@ struct conf_folder {
     char *path;         /* absolute */
     char *uri, *target; /* `target` is the URI's path in the places */
     bool is_external;   /* a user runs the watcher, not the server */
+    bool has_alarm;     /* for a large loss */
     bool has_copy;      /* else the primary may keep placeholders (base/placeholder.h) */
     char **excludes;    /* ends with NULL; or NULL */
     char **includes;    /* likewise: the network mounts and snapshots that are copied */

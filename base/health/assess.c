@@ -705,9 +705,17 @@ assess_folder(const struct folder_facts *folder, struct health *health)
     const char *files = folder->without_versions;
     const bool is_all = files && strcmp(files, "*") == 0;
 
-    if (folder->lost > 0)
+    if (folder->lost > 0) {
+        char *places = loss_describe_places(folder->loss);
+
         add_for_folder(health, folder, HEALTH_FOLDER_LOST_FILES, loss_remedy(folder),
-            "%" PRIu64 " files were removed or replaced in %.1000s", folder->lost, folder->lost_in);
+            "%" PRIu64 " files were removed or replaced%s in %.1000s", folder->lost,
+            folder->loss->awaited > 0 && folder->loss->awaited < folder->lost
+                ? ", and some are still lost"
+                : "",
+            places);
+        free(places);
+    }
     if (files)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
             "no backup keeps versions of %s%s", is_all ? "its files" : "files such as ",

@@ -106,13 +106,9 @@ struct folder_facts {
     uint64_t incomplete;       /* entries whose rows lack an ACL or an extended attribute */
     const char *incomplete_path; /* one of them, below the folder */
     const char *busy_path;       /* a backup cannot read it before it changes again; or NULL */
-    uint64_t lost;            /* files that were removed or overwritten in one large loss; or 0 */
-    const char *lost_in;      /* their directories, as part of a sentence */
-    uint64_t before_loss_ns;  /* the time to restore, in order to undo that loss */
-    bool has_overwrites;      /* the undo of that loss must replace files */
-    bool has_vanished_since;  /* the folder was in sync after that loss, and now lacks files */
-    uint64_t earlier_loss_ns; /* the time that then undoes an earlier removal; or 0 */
-    bool may_be_work;         /* the loss at `before_loss_ns`; a later one is undone already */
+    uint64_t lost; /* files that were removed or overwritten in one large loss; or 0 */
+    const struct loss_plan *loss;  /* what is left to do about that; see loss.h */
+    bool has_vanished_since;       /* the folder was in sync after that loss, and now lacks files */
     struct file_facts only_copies; /* that neither the primary nor a backup has */
     /* A name or pattern of files whose versions no backup keeps; or NULL. */
     const char *without_versions;

@@ -176,22 +176,16 @@ await_order(const char *order)
 static bool
 take_refusal(const char *refusal)
 {
-    char time[MOMENT_BYTES];
     struct stat found;
-    uint64_t since_ns;
 
     if (lstat(refusal, &found) != 0)
         return false;
     unlink(refusal);
-    since_ns = (uint64_t) found.st_mtim.tv_sec * 1000000000 + (uint64_t) found.st_mtim.tv_nsec;
     fputs(
         "knarr-worker: the alarm of a watched folder holds these versions, because they can "
         "bring its lost files back. On the server, 'knarr status' shows what is left to do before "
         "the alarm ends\n",
         stderr);
-    if (since_ns > 0)
-        fprintf(stderr, "Until then, the latest time that the alarm allows is %s\n",
-            moment_print_second(since_ns - 1, time));
     fputs("If the alarm is false, or you give up the lost files, add --give-up\n", stderr);
     return true;
 }

@@ -25,6 +25,7 @@ static const struct key folder_keys[] = {
     { ROW_TEXT("uri", conf_folder, uri, "") },
     { ROW_FLAG("external", conf_folder, is_external, false) },
     { ROW_FLAG("copy", conf_folder, has_copy, true) },
+    { ROW_FLAG("alarm", conf_folder, has_alarm, true) },
     { ROW_READ("exclude", read_excludes) },
     { ROW_READ("include", read_includes) },
     { ROW_NUMBER("away_days", conf_folder, away_days, 0, 0, 3650, "days") },

@@ -7,7 +7,8 @@
  * The journal raises an *alarm* when such a folder has lost many files
  * (actors/journal/alarm/alarm.h). The *undo* is the restore that would bring them back.
  *
- * An alarm holds the versions of its folder that ended at or after its time. Otherwise:
+ * An alarm holds all versions of its folder, since a lost content may lie under an earlier name.
+ * Otherwise:
  *
  *     1. Ransomware overwrites the folder, and its files fill the backup.
  *     2. The user prunes the versions to make room.
@@ -18,22 +19,17 @@
  *
  * `alarms` is always a sequence of packed FOLDER_ALARMs.
  *
- * Test: a_prune_is_refused_by_the_earliest_alarm_that_it_touches, in alarms_test.c, and
- * the_refusal_prints_the_latest_time_and_other_versions_can_go, in held_story.py.
+ * Test: a_prune_is_refused_by_an_alarm_that_it_touches, in alarms_test.c, and
+ * an_alarm_holds_all_versions_of_its_folder_and_no_others, in held_story.py.
  */
 #include "base/outcome.h"
 #include "transport/message.h"
 
-/*
- * Return true if a prune of `path` up to this time would take held versions, and give the earliest
- * alarm that holds some. An empty path means all paths.
- */
-bool alarms_hold(struct view alarms, const char *path, uint64_t before_ns, struct message_alarm *);
-/* Return true if an undo would bring this old row back, so that it must not be thinned out. */
+/* Return true, and give the alarm, if a prune of `path` would take held versions. "" means all paths. */
+bool alarms_hold(struct view alarms, const char *path, struct message_alarm *);
+/* Return true if this old row must not be thinned out, because it began before its folder's loss ended. */
 bool alarms_need_row(struct view alarms, const struct message_item *old);
-
-/* Refuse a prune. With `has_time`, the prune takes a time, and we name the latest that is allowed. */
-enum outcome alarm_refuse(const struct message_alarm *, bool has_time, struct report *);
+enum outcome alarm_refuse(const struct message_alarm *, struct report *); /* a prune */
 
 /* The advice of a full backup begins with these words; with the second, if it lacks only names. */
 #define MAKE_ROOM "Give the backup more space"

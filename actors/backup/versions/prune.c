@@ -52,7 +52,7 @@ static bool
 is_held(const struct backup *self, const struct prune *prune, struct message_alarm *alarm)
 {
     return !prune->overrules_alarms &&
-        alarms_hold(bytes_view(&self->prune.alarms), prune->path, prune->scope.before_ns, alarm);
+        alarms_hold(bytes_view(&self->prune.alarms), prune->path, alarm);
 }
 
 /* ---- the removal ---------------------------------------------------------------------------- */
@@ -367,18 +367,13 @@ prune_watch(struct backup *self)
 
 /* Tell a worker's operator of the alarm. If that fails, the command still sees that nothing is freed. */
 static void
-write_refusal(int directory, const struct message_alarm *alarm)
+write_refusal(int directory)
 {
-    const struct timespec since = { (time_t) (alarm->since_ns / SECOND_NS),
-        (long) (alarm->since_ns % SECOND_NS) };
     const int file =
         disk->openat(directory, PRUNE_REFUSAL, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
 
-    if (file < 0)
-        return;
-    if (disk->utimens(file, (struct timespec[]){ since, since }) != 0)
-        disk->unlinkat(directory, PRUNE_REFUSAL, 0);
-    disk->close(file);
+    if (file >= 0)
+        disk->close(file);
 }
 
 static void
@@ -388,7 +383,7 @@ answer_order(struct backup *self, const struct prune *prune)
     struct message_alarm alarm;
 
     if (is_held(self, prune, &alarm))
-        write_refusal(directory, &alarm);
+        write_refusal(directory);
     disk->unlinkat(directory, order_path(prune->overrules_alarms) + 1, 0);
 }
 
@@ -428,7 +423,7 @@ prune_run(struct job *job)
     if (fiber_is_cancelled(job->fiber))
         return;
     if (is_held(self, prune, &alarm)) /* perhaps only by now */
-        outcome = alarm_refuse(&alarm, true, &report);
+        outcome = alarm_refuse(&alarm, &report);
     if (self->args.relay)
         answer_order(self, prune);
     end(self, outcome, &report);

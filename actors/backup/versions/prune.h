@@ -12,8 +12,8 @@
  * the path. An empty file means all paths, and fits even on a full disk.
  *
  * The alarm of a watched folder holds some versions (core/alarms.h). A worker then answers with the
- * empty file PRUNE_REFUSAL, whose modification time is the alarm's. Since the server could raise
- * alarms for ever, the operator can overrule them by naming the order PRUNE_OVERRULING_ORDER.
+ * empty file PRUNE_REFUSAL. Since the server could raise alarms for ever, the operator can
+ * overrule them by naming the order PRUNE_OVERRULING_ORDER.
  *
  * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
  * recorded what it has removed.

@@ -1,4 +1,4 @@
-/* alarm - raises and ends a folder's alarm, and says how to undo the loss. */
+/* alarm - raises and ends a folder's alarm. */
 
 #include "actors/journal/alarm/alarm_internal.h"
 
@@ -10,8 +10,10 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-enum { SETTLE_MS = 60000 }; /* so long, a busy watcher may still send the files that seem lost */
-static const uint64_t aftermath_ns = UINT64_C(10) * 1000000000;
+constexpr uint64_t SETTLE_MS = 60000; /* a busy watcher may still send the files that seem lost */
+constexpr uint64_t AFTERMATH_NS = UINT64_C(10'000'000'000);
+constexpr uint64_t QUICK_PLAN_MS = 200;
+constexpr uint64_t PLANNING_PART = 20; /* of the time may go into slower plans */
 
 struct alarm *
 alarm_new(struct journal *journal, const char *path)
@@ -28,16 +30,17 @@ alarm_free(struct journal *journal, struct alarm **self)
 {
     LL_DELETE(journal->alarms, *self);
     alarm_clear(*self);
-    lost_hashes_clear(&(*self)->accepted);
+    loss_plan_fini(&(*self)->plan);
     free(*self);
-    *self = NULL;
+    *self = nullptr;
 }
 
 void
-alarm_set_excludes(struct alarm *self, char *const *excludes)
+alarm_follow_conf(struct alarm *self, const struct conf_folder *conf)
 {
-    self->excludes = excludes;
-    self->excludes_digest = patterns_digest(excludes);
+    self->excludes = conf->excludes;
+    self->excludes_digest = patterns_digest(conf->excludes);
+    self->is_off = !conf->has_alarm;
 }
 
 void
@@ -45,64 +48,151 @@ alarm_begin(struct journal *journal, struct alarm *self)
 {
     self->scan.runs |= self->head.taken_ns > 0 && !self->present;
     if (!alarm_has_snapshot(self) && alarm_lost_files(journal, self) == 0)
-        alarm_renew_snapshot(self, true);
+        alarm_renew_snapshot(journal, self, true);
 }
+
+/* ---- the guess ------------------------------------------------------------------------------- */
+
+/* Return true for a burst that gets its own undo during an alarm. */
+static bool
+is_later_accident(const struct alarm *self, struct burst burst)
+{
+    return burst.lost >= BURST_LARGE_FILES || alarm_is_large(self, 0, burst.lost + burst.young);
+}
+
+static bool
+holds_most_of_loss(const struct alarm *self, struct burst burst)
+{
+    return (2 * burst.lost) + burst.young > alarm_lost_from_snapshot(self);
+}
+
+static void
+await_burst(struct journal *journal, struct alarm *self, struct burst burst)
+{
+    struct bursts *bursts = &self->state.bursts;
+
+    ledger_await(journal, self, burst.start_ns - 1, burst.end_ns + BURST_PAUSE_NS);
+    if (bursts->latest.start_ns >= burst.start_ns && bursts->latest.end_ns <= burst.end_ns)
+        bursts->latest.undo_ns = burst.start_ns - 1;
+    bursts->worst = (struct burst){};
+}
+
+/*
+ * The ledger lacks a loss from before an upgrade, or one that no change has caused. The backups then
+ * have to tell what is missing. If they know of nothing either, the snapshot is outdated.
+ */
+static void
+raise_unexplained(struct journal *journal, struct alarm *self)
+{
+    const struct undo undo = { .at_ns = self->head.taken_ns,
+        .ended_ns = clock_wall_ns(),
+        .overwrites = self->present_files + self->lost > self->files };
+
+    if (self->state.ended_ns < self->head.taken_ns)
+        alarm_raise(journal, self, undo, MAX(alarm_lost_from_snapshot(self), 1));
+    else
+        alarm_clear(self);
+}
+
+static void
+raise_from_ledger(struct journal *journal, struct alarm *self)
+{
+    struct alarm_state *state = &self->state;
+    const struct burst worst = bursts_worst(&state->bursts);
+    const bool is_burst = holds_most_of_loss(self, worst);
+    const uint64_t first_ns = is_burst ? worst.start_ns : ledger_first_loss_ns(journal, self);
+
+    if (is_burst)
+        await_burst(journal, self, worst);
+    else if (first_ns > 0)
+        ledger_await(journal, self, first_ns - 1, UINT64_MAX);
+    state->bursts.worst = (struct burst){};
+    if (self->awaited == 0) {
+        raise_unexplained(journal, self);
+        return;
+    }
+    state->since_ns = first_ns - 1;
+    state->slow_ns = is_burst ? 0 : state->since_ns;
+    state->is_accepted = false;
+}
+
+/* ---- the check ------------------------------------------------------------------------------- */
 
 /* A watcher may send a move as a removal and an upload, and each half may have its own watcher. */
 static bool
 has_settled(struct journal *journal, struct alarm *self, struct idle_watchers idle)
 {
-    const bool may_have_moved = lost_hashes_count(&self->removed) > 0;
     const bool is_idle = idle.own_seq > self->changed_seq &&
-        (!may_have_moved || idle.others_seq > self->changed_seq);
+        (!self->has_unsearched_removals || idle.others_seq > self->changed_seq);
 
     return (is_idle || clock_ms() >= self->large_ms + SETTLE_MS) &&
         moves_are_followed(journal, self);
 }
 
+static void
+end_alarm(struct journal *journal, struct alarm *self)
+{
+    struct alarm_state *state = &self->state;
+
+    alarm_save_lost_files(journal, self, 0);
+    state->ended_ns = clock_wall_ns();
+    state->slow_ns = state->lacks_ledger = self->awaited = 0;
+    if (state->bursts.latest.undo_ns > 0)
+        state->bursts.latest = (struct burst){};
+    journal_commit_soon(journal);
+}
+
+static bool
+has_new_accident(const struct alarm *self)
+{
+    if (self->is_off || self->state.lacks_ledger)
+        return false;
+    return self->awaited > 0 ? is_later_accident(self, bursts_worst(&self->state.bursts))
+                             : alarm_has_large_loss(self);
+}
+
 bool
 alarm_review(struct journal *journal, struct alarm *self, struct idle_watchers idle)
 {
-    const bool has_ended_later = alarm_count_loss(self).is_known && bursts_end_later(&self->bursts);
-    const struct loss loss = alarm_count_loss(self);
-    const uint64_t most_lost = alarm_lost_files(journal, self);
-    uint64_t lost = has_ended_later ? MAX(loss.lost, 1) : most_lost;
+    const uint64_t lost = alarm_lost_files(journal, self);
 
-    if (!loss.is_large)
+    if (lost > 0 && self->awaited == 0 && !self->state.lacks_ledger)
+        end_alarm(journal, self);
+    if (!has_new_accident(self))
         self->large_ms = 0;
     else if (self->large_ms == 0)
         self->large_ms = clock_ms();
-    if (loss.is_large && loss.lost > lost && has_settled(journal, self, idle)) {
-        bursts_date(&self->bursts);
-        lost = loss.lost;
-    } else if (lost > 0 && loss.is_known && !loss.is_large &&
-        bursts_are_undone(&self->bursts, most_lost)) {
-        bursts_end_alarm(&self->bursts);
-        lost = 0;
+    if (self->large_ms > 0 && has_settled(journal, self, idle)) {
+        if (self->awaited > 0)
+            await_burst(journal, self, bursts_worst(&self->state.bursts));
+        else
+            raise_from_ledger(journal, self);
+        self->large_ms = self->replan_ms = 0;
+        alarm_plan(journal, self);
+        journal_commit_soon(journal);
     }
     self->search.was_in_vain = false;
-    if (lost == most_lost)
-        return has_ended_later;
-    alarm_save_lost_files(journal, self, lost);
-    if (lost == 0 || most_lost == 0)
-        journal_commit_soon(journal);
-    return true;
+    if (self->awaited > alarm_lost_files(journal, self))
+        alarm_save_lost_files(journal, self, self->awaited);
+    ledger_sweep(journal, self);
+    return alarm_lost_files(journal, self) != lost;
 }
 
 void
 alarm_forget(struct journal *journal, struct alarm *self)
 {
-    alarm_save_lost_files(journal, self, 0);
     if (!self->is_loaded)
-        alarm_load_bursts(journal, self); /* only the numbers that differ are written */
+        alarm_load(journal, self); /* only the numbers that differ are written */
+    end_alarm(journal, self);
     alarm_clear(self);
+    self->state = (struct alarm_state){};
+    catalog_losses_drop(journal->catalog, self->path, UINT64_MAX);
     alarm_save(journal, self);
-    journal_commit_soon(journal);
 }
 
 /*
- * The user accepts the folder as she sees it, but the next snapshot shows its copy. So we remember the
- * lost contents until the watcher has caught up. Otherwise:
+ * The user accepts the folder as she sees it, but the next snapshot shows its copy. So the ledger stays
+ * until the watcher has caught up. Otherwise:
  *
  *     1. She undoes an attack. The primary is full, so its copy still has the damage.
  *     2. She accepts the loss, and prunes. The restored files replace the damaged ones.
@@ -114,37 +204,116 @@ alarm_forget(struct journal *journal, struct alarm *self)
 void
 alarm_accept(struct journal *journal, struct alarm *self)
 {
-    const struct hash_count *taken = hash_counts_at(&self->taken);
-    const uint64_t now_ns = clock_wall_ns();
-
-    for (size_t i = 0; i < hash_counts_length(&self->taken); i++)
-        if (!self->present || self->present[i] < taken[i].files)
-            lost_hashes_add(&self->accepted, taken[i].digest, now_ns);
-    lost_hashes_add_all(&self->accepted, &self->overwritten);
-    alarm_forget(journal, self);
+    ledger_give_up(journal, self);
+    end_alarm(journal, self);
+    alarm_clear(self);
+    self->state.is_accepted = true;
+    alarm_save(journal, self);
 }
 
 void
-alarm_note_current(struct alarm *self)
+alarm_note_current(struct journal *journal, struct alarm *self)
 {
-    lost_hashes_clear(&self->accepted);
+    if (!self->state.is_accepted)
+        return;
+    catalog_losses_drop(journal->catalog, self->path, self->state.ended_ns);
+    self->state.is_accepted = self->state.since_ns = self->state.until_ns = 0;
 }
 
-struct undo
-alarm_undo(struct journal *journal, const struct alarm *self)
-{
-    struct undo undo = bursts_undo(&self->bursts, alarm_lost_files(journal, self));
+/* ---- an alarm without its ledger ------------------------------------------------------------- */
 
-    if (undo.at_ns == 0)
-        undo.at_ns = alarm_saved_snapshot_ns(journal, self);
-    undo.ended_ns = self->bursts.worst.end_ns + aftermath_ns;
-    return undo;
+void
+alarm_raise(struct journal *journal, struct alarm *self, struct undo undo, uint64_t lost_files)
+{
+    catalog_losses_drop(journal->catalog, self->path, UINT64_MAX);
+    self->awaited = 0;
+    self->state = (struct alarm_state){ .since_ns = undo.earlier_ns ? undo.earlier_ns : undo.at_ns,
+        .undo_ns = undo.at_ns,
+        .overwrites = undo.overwrites,
+        .until_ns = undo.ended_ns,
+        .lacks_ledger = true };
+    alarm_save_lost_files(journal, self, lost_files);
+    journal_commit_soon(journal);
 }
 
 bool
-alarm_has_young_losses(const struct alarm *self)
+alarm_lacks_ledger(const struct alarm *self)
 {
-    return alarm_count_loss(self).young > 0;
+    return self->state.lacks_ledger;
+}
+
+struct present_walk {
+    struct journal *journal;
+    struct alarm *alarm;
+};
+
+static void
+note_present(void *context, const struct catalog_row *row)
+{
+    const struct present_walk *walk = context;
+
+    if (row_is_file(row) && alarm_counts(walk->alarm, row->path))
+        ledger_note_held(walk->journal, walk->alarm, row->hash);
+}
+
+void
+alarm_complete_ledger(struct journal *journal, struct alarm *self)
+{
+    catalog_rows(journal->catalog, self->path, "", SIZE_MAX, note_present,
+        &(struct present_walk){ .journal = journal, .alarm = self });
+    self->state.lacks_ledger = false;
+    alarm_make_plan(journal, self);
+    journal_commit_soon(journal);
+}
+
+/* ---- answers --------------------------------------------------------------------------------- */
+
+struct undo
+alarm_undo(const struct alarm *self)
+{
+    const struct alarm_state *state = &self->state;
+    const struct burst worst = bursts_worst(&state->bursts);
+    const uint64_t until_ns = self->large_ms > 0 ? state->bursts.latest.end_ns : state->until_ns;
+
+    if (self->awaited == 0 && !state->lacks_ledger)
+        return (struct undo){ .at_ns = holds_most_of_loss(self, worst) ? worst.start_ns - 1
+                                                                       : self->head.taken_ns,
+            .ended_ns = state->bursts.latest.end_ns + AFTERMATH_NS,
+            .overwrites = true };
+    return (struct undo){ .at_ns = state->undo_ns,
+        .ended_ns = until_ns + (state->lacks_ledger ? 0 : AFTERMATH_NS),
+        .earlier_ns = state->since_ns < state->undo_ns ? state->since_ns : 0,
+        .overwrites = state->overwrites };
+}
+
+/* The status asks often, and a plan reads the whole ledger. */
+const struct loss_plan *
+alarm_plan(struct journal *journal, struct alarm *self)
+{
+    const uint64_t began_ms = clock_ms();
+
+    if (self->state.lacks_ledger) {
+        const struct undo undo = alarm_undo(self);
+
+        loss_plan_of_times(&self->plan, undo.at_ns, undo.overwrites, undo.earlier_ns);
+    } else if (!self->is_plan_current && began_ms >= self->replan_ms) {
+        alarm_make_plan(journal, self);
+        if (clock_ms() > began_ms + QUICK_PLAN_MS)
+            self->replan_ms = began_ms + (PLANNING_PART * (clock_ms() - began_ms));
+    }
+    return &self->plan;
+}
+
+void
+folder_alarms_load(struct journal *journal)
+{
+    for (struct alarm *self = journal->alarms; self; self = self->next) {
+        if (self->is_loaded || journal->conf->cluster.role == AS_STANDBY)
+            continue;
+        alarm_load(journal, self);
+        if (alarm_lost_files(journal, self) > 0 && !self->state.lacks_ledger)
+            alarm_make_plan(journal, self);
+    }
 }
 
 uint64_t
@@ -166,19 +335,18 @@ folder_alarms_work(struct journal *journal)
 struct bytes
 folder_alarms_pack(struct journal *journal)
 {
-    struct bytes alarms = { NULL, 0, 0 };
+    struct bytes alarms = {};
 
     for (const struct alarm *self = journal->alarms; self; self = self->next) {
-        const struct undo undo = alarm_undo(journal, self);
+        const struct undo undo = alarm_undo(self);
         const struct message_alarm alarm = { .path = view_of(self->path),
-            .since_ns = bursts_earliest_undo_ns(&self->bursts, undo.at_ns),
             .undo_ns = undo.at_ns,
             .end_ns = undo.ended_ns,
             .earlier_ns = undo.earlier_ns,
             .lost = MAX(alarm_lost_files(journal, self), 1),
             .overwrites = undo.overwrites };
 
-        if (alarm_lost_files(journal, self) > 0 || alarm_count_loss(self).is_large)
+        if (alarm_lost_files(journal, self) > 0 || has_new_accident(self))
             message_append(&(struct message){ .tag = FOLDER_ALARM, .alarm = alarm }, &alarms);
     }
     return alarms;

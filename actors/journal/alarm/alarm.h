@@ -2,41 +2,45 @@
 #define ACTORS_JOURNAL_ALARM_ALARM_H
 
 /*
- * alarm - notices that a watched folder has lost many files, and knows the time before the loss.
+ * alarm - notices that a watched folder has lost many files, and waits until they are back.
  *
- * Once a day, we take a *snapshot* of the hashes in the folder's copy on the primary. A file in the
- * snapshot is *lost* while no present file of the folder has the same hash. So a move loses
- * nothing, a busy file counts once, files that came and went do not count, and a file that comes
- * back is no longer lost. A file that only grows takes its place in the snapshot along, and so
- * does one that moves to another watched folder. Excluded files count neither way.
+ * The trigger. Once a day, we take a *snapshot* of the hashes in the folder's copy. A file in it is
+ * lost while no present file has the same hash. So a move loses nothing, a busy file counts once, and
+ * files that came and went do not count. A file that only grows takes its place in the snapshot
+ * along, and so does one that moves to another watched folder. A loss is *large* if it is a quarter
+ * of the files and at least 20, or all of at least five. It then raises the alarm.
  *
- * A loss is *large* if it is a quarter of the files and at least 20, or all of at least five. It
- * then raises the alarm, which lasts until the files are back or an operator accepts the loss.
- * Meanwhile we keep the snapshot, no version expires, and no prune may take those that the undo
- * needs (actors/backup/core/alarms.h). The *undo* is the restore that would bring the files back.
- * The alarm and the snapshot survive a restart.
+ * The guess. The *undo* is a restore to just before the burst that holds most of the loss (bursts.h),
+ * or else to before the day's first loss.
+ *
+ * The check. The *ledger* (actors/catalog/losses.h) has the rows that the folder has lost. The alarm
+ * waits for the first content that each path lost between a minute before the undo's time and the
+ * burst's end. It ends when the folder has held them all again, or an operator accepts the loss.
+ * Meanwhile, the folder's versions stay (actors/backup/core/alarms.h).
  *
  * Each file calls only those below it:
  *
- *     damage.c       judges each change: a loss, a return, growth or ordinary work
- *     alarm.c        raises and ends the alarm, and says how to undo the loss
+ *     damage.c       judges each change: a loss, a return, growth or an undo
+ *     alarm.c        raises and ends the alarm
+ *     plan.c         finds the commands that bring the awaited contents back
  *     moves.c        follows files from one folder to another
  *     snapshot.c     takes the snapshot, and counts its lost files
- *     saved.c        keeps all this in the catalog
- *     lost_hashes.c  the contents of lost files, with the time of their loss
- *     bursts.c       tells an accident from the day's work, and so finds its time
+ *     ledger.c       records losses, and marks those that the alarm waits for
+ *     saved.c        keeps the snapshot and the numbers in the catalog
+ *     bursts.c       the guess
  *     hash_counts.c  the number of files with each hash
  */
 
-#include "actors/journal/alarm/bursts.h"
+#include "actors/catalog/losses.h"
 #include "actors/journal/core/context.h"
+#include "base/health/loss.h"
 
 struct alarm; /* of one folder, whether it is raised or not */
 
 /* `path` is the folder's copy, and is borrowed. */
 struct alarm *alarm_new(struct journal *, const char *path);
 void alarm_free(struct journal *, struct alarm **);
-void alarm_set_excludes(struct alarm *, char *const *excludes); /* borrows them */
+void alarm_follow_conf(struct alarm *, const struct conf_folder *); /* borrows the excludes */
 
 /*
  * Begin to count, when a watcher first reports. Without a usable snapshot, the copy as it is stands in
@@ -47,7 +51,7 @@ void alarm_begin(struct journal *, struct alarm *);
  * Take a new snapshot, unless the present one is less than a day old, or shows a large loss. A
  * provisional snapshot counts as old at once, and one with other excludes is dropped.
  */
-void alarm_renew_snapshot(struct alarm *, bool is_provisional);
+void alarm_renew_snapshot(struct journal *, struct alarm *, bool is_provisional);
 
 /* The watchers had nothing left to send when the next change had this seq. 0: they are busy. */
 struct idle_watchers {
@@ -59,19 +63,38 @@ struct idle_watchers {
  * loss counts only once the watchers' work has settled, or after a minute.
  */
 bool alarm_review(struct journal *, struct alarm *, struct idle_watchers);
-/* End the alarm and drop the snapshot, because the folder is no longer watched. */
+/* End the alarm and drop all its state, because the folder is no longer watched. */
 void alarm_forget(struct journal *, struct alarm *);
-/* Likewise for an accepted loss. Until alarm_note_current(), the return of its files is no new loss. */
+/* End it for an accepted loss. Until alarm_note_current(), the return of its files is no new loss. */
 void alarm_accept(struct journal *, struct alarm *);
-void alarm_note_current(struct alarm *); /* the watcher has sent all that the folder had by then */
+/* The watcher has sent all that the folder had at the last acceptance. */
+void alarm_note_current(struct journal *, struct alarm *);
 
-/* Return the most files that were lost at once since the alarm was raised. 0: it is not raised. */
+/* Return the most contents that the alarm has waited for at once. 0: it is not raised. */
 uint64_t alarm_lost_files(struct journal *, const struct alarm *);
-struct undo alarm_undo(struct journal *, const struct alarm *);
-/* List the folder's top directories with lost files, a line each, the worst first. */
-void alarm_list_losses(const struct alarm *, char *list, size_t capacity);
-/* Return true if some lost files are younger than the snapshot, and so are missing from that list. */
-bool alarm_has_young_losses(const struct alarm *);
+
+/* An alarm in a few numbers, which are enough to raise it again elsewhere. */
+struct undo {
+    uint64_t at_ns;      /* the time of the latest undo */
+    uint64_t ended_ns;   /* a moment after the last awaited loss */
+    uint64_t earlier_ns; /* the time of the first undo, if there are several; or 0 */
+    bool overwrites;
+};
+
+struct undo alarm_undo(const struct alarm *); /* also of a large loss that has not settled yet */
+/* Return what is left to do about a raised alarm. Valid until the next call. */
+const struct loss_plan *alarm_plan(struct journal *, struct alarm *);
+
+/*
+ * An alarm *lacks its ledger* after a failover, an upgrade, or alarm_raise(). It then prints its undo,
+ * and does not end by itself. To refill the ledger, add the versions that have ended since a minute
+ * before its first undo, each path's in the order of time, and then complete it. Those that the alarm
+ * does not wait for are ignored. A loss needs only `row`, `lost_ns` and `kind`.
+ */
+void alarm_raise(struct journal *, struct alarm *, struct undo, uint64_t lost_files);
+bool alarm_lacks_ledger(const struct alarm *);
+void alarm_add_loss(struct journal *, struct alarm *, const struct catalog_loss *);
+void alarm_complete_ledger(struct journal *, struct alarm *); /* what the folder has now is back */
 
 /*
  * Read the saved state of each folder that has none yet. That needs the catalog's keys, and must come

@@ -5,25 +5,33 @@
  * alarm_internal - the state of one folder's alarm; alarm.h has the idea.
  *
  * The number of present files for each hash lives only in memory. A scan of the rows finds it, and
- * every change then updates it.
- *
- * A file is *young* if the snapshot lacks its content, and a *burst* is a run of removals and
- * overwrites (bursts.h).
+ * every change then updates it. A file is *young* if the snapshot lacks its content.
  */
 
 #include "actors/journal/alarm/alarm.h"
+#include "actors/journal/alarm/bursts.h"
 #include "actors/journal/alarm/hash_counts.h"
-#include "actors/journal/alarm/lost_hashes.h"
 
 #include <string.h>
 
-#define ALARM_DAY_NS (UINT64_C(86400) * 1000000000)
-
-enum { SLICE_ROWS = 512 }; /* read at a time, so that a large folder delays no write */
+constexpr uint64_t ALARM_DAY_NS = 1440 * BURST_PAUSE_NS;
+constexpr size_t SLICE_ROWS = 512; /* read at a time, so that a large folder delays no write */
 
 struct snapshot_head {
     uint64_t taken_ns, is_provisional, count;
     uint64_t excludes; /* their digest */
+};
+
+/* The numbers that saved.c keeps. */
+struct alarm_state {
+    struct bursts bursts;
+    uint64_t since_ns; /* the time of the first undo; it outlasts the alarm, see ledger_is_undo() */
+    uint64_t undo_ns, overwrites, until_ns; /* as in struct undo, without the moment */
+    uint64_t
+        slow_ns; /* the undo of a slow attack, until it starts; every loss then belongs to it */
+    uint64_t lacks_ledger;
+    uint64_t ended_ns, is_accepted; /* the last alarm; until alarm_note_current() */
+    uint64_t unswept;               /* losses that the ledger has gained since its last sweep */
 };
 
 struct alarm {
@@ -31,9 +39,15 @@ struct alarm {
     const char *path;
     char *const *excludes;
     uint64_t excludes_digest;
-    bool is_loaded;
-    uint64_t large_ms;    /* since when the loss is large; or 0 */
+    bool is_off, is_loaded;
+    uint64_t large_ms;    /* since when a large loss waits for its undo; or 0 */
     uint64_t changed_seq; /* the folder's last change */
+    struct alarm_state state, saved_state;
+
+    uint64_t awaited; /* the losses of the ledger that the alarm waits for */
+    struct loss_plan plan;
+    bool is_plan_current;
+    uint64_t replan_ms; /* an outdated plan stays until then */
 
     struct snapshot_head head; /* taken_ns 0: there is no snapshot */
     struct hash_counts taken;
@@ -43,11 +57,7 @@ struct alarm {
     uint64_t unhashed;        /* rows of the last scan; each may be one of the lost files */
     uint64_t unsaved_changes; /* of `taken`, by files that have grown or changed folders */
     bool may_miss_copies; /* `taken` has changed since the last scan; see follow() in damage.c */
-    struct bursts bursts, saved_bursts;
-    struct lost_hashes overwritten; /* young files, if the worst or the latest burst has hit them */
-    struct lost_hashes removed; /* lost contents of the snapshot, unless they were overwritten */
     bool has_unsearched_removals;
-    struct lost_hashes accepted; /* contents that the folder may have again; see alarm_accept() */
 
     struct move_search {
         bool runs, has_found;
@@ -64,13 +74,7 @@ struct alarm {
     } scan;
 };
 
-struct loss {
-    bool is_known;        /* false until the first scan after alarm_begin() has ended */
-    uint64_t lost, young; /* `young` of the lost files are not in the snapshot */
-    bool is_large;
-};
-
-/* Return the start of a content's hash, by which we know that content. 0: it has no hash. */
+/* Return the start of a content's hash, by which the snapshot knows it. 0: it has no hash. */
 static inline uint64_t
 digest_of(const uint8_t hash[CONTENT_HASH_BYTES])
 {
@@ -79,6 +83,9 @@ digest_of(const uint8_t hash[CONTENT_HASH_BYTES])
     memcpy(&digest, hash, sizeof digest);
     return digest;
 }
+
+/* plan.c */
+void alarm_make_plan(struct journal *, struct alarm *); /* also counts `awaited` */
 
 /* moves.c */
 void moves_note_upload(struct journal *, struct alarm *, const struct op *); /* after its count */
@@ -91,12 +98,13 @@ void alarm_scan_slice(struct journal *, struct alarm *);
 void alarm_clear(struct alarm *); /* drop the snapshot and the bursts, but only in memory */
 /* Return false if there is no snapshot, or it has other excludes: those files would seem lost. */
 bool alarm_has_snapshot(const struct alarm *);
-/* Return the part of a file's path below the folder. NULL: the file is outside, or excluded. */
-const char *alarm_counted_part(const struct alarm *, const char *path);
+bool alarm_counts(const struct alarm *, const char *path); /* it is inside, and not excluded */
 /* Return the number of present files with a content of the snapshot. Before the first scan, guess. */
 int32_t alarm_present_files(const struct alarm *, const struct hash_count *taken);
 uint64_t alarm_lost_from_snapshot(const struct alarm *);
-struct loss alarm_count_loss(const struct alarm *); /* including the young files */
+/* Return true if so many files of the snapshot, and so many young ones, are a large loss. */
+bool alarm_is_large(const struct alarm *, uint64_t lost, uint64_t young);
+bool alarm_has_large_loss(const struct alarm *);
 /* Count a file that comes (+1) or goes (-1). */
 void alarm_count_file(struct alarm *, const char *path, const uint8_t *hash, int32_t change);
 /* Let a grown file of the snapshot count with its new content. A young copy of it stays young. */
@@ -105,13 +113,21 @@ void alarm_count_growth(struct alarm *, uint64_t old_digest, uint64_t new_digest
 void alarm_count_move(struct alarm *, uint64_t digest);
 /* Add the files that have come from another folder's snapshot. They are counted as present already. */
 void alarm_count_arrivals(struct alarm *, struct hash_counts *arrivals);
-/* Tell the bursts how many files are lost now. */
-void alarm_update_bursts(struct alarm *, bool is_removal);
+
+/* ledger.c; also alarm_add_loss() */
+void ledger_note_loss(struct journal *, struct alarm *, const struct catalog_loss *);
+void ledger_note_held(struct journal *, struct alarm *, const uint8_t *hash);
+void ledger_note_back(struct journal *, struct alarm *, const struct catalog_loss *);
+bool ledger_is_undo(struct journal *, struct alarm *, const char *path, const uint8_t *hash);
+/* Wait for each path's first loss from a minute before `undo_ns` until `until_ns`. */
+void ledger_await(struct journal *, struct alarm *, uint64_t undo_ns, uint64_t until_ns);
+void ledger_give_up(struct journal *, struct alarm *); /* wait for none of its losses, ever */
+uint64_t ledger_first_loss_ns(struct journal *, struct alarm *); /* of the snapshot; or 0 */
+void ledger_sweep(struct journal *, struct alarm *);             /* if it has grown too much */
 
 /* saved.c; also alarm_lost_files() */
 void alarm_save_lost_files(struct journal *, const struct alarm *, uint64_t lost);
-uint64_t alarm_saved_snapshot_ns(struct journal *, const struct alarm *); /* also another node's */
-void alarm_load_bursts(struct journal *, struct alarm *);
+void alarm_load(struct journal *, struct alarm *);
 void alarm_save(struct journal *, struct alarm *);
 
 #endif

@@ -1,7 +1,6 @@
 #include "actors/journal/alarm/hash_counts.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 struct hash_count *
 hash_counts_at(const struct hash_counts *self)
@@ -19,7 +18,6 @@ void
 hash_counts_fini(struct hash_counts *self)
 {
     bytes_free(&self->all);
-    bytes_free(&self->directories);
 }
 
 static int
@@ -56,38 +54,11 @@ hash_counts_find(const struct hash_counts *self, uint64_t digest)
         : NULL;
 }
 
-static uint32_t
-add_directory(struct hash_counts *self, struct view name)
-{
-    const uint32_t offset = (uint32_t) self->directories.length;
-
-    bytes_add(&self->directories, name);
-    bytes_add(&self->directories, (struct view){ "", 1 });
-    return offset;
-}
-
-uint32_t
-hash_counts_directory(struct hash_counts *self, struct view name)
-{
-    const struct bytes *names = &self->directories;
-
-    for (size_t at = 0; at < names->length; at += strlen(names->at + at) + 1)
-        if (view_is(name, names->at + at))
-            return (uint32_t) at;
-    return add_directory(self, name);
-}
-
 void
-hash_counts_add(struct hash_counts *self, struct hash_count entry, const char *below)
+hash_counts_add(struct hash_counts *self, uint64_t digest, int32_t files)
 {
-    const struct view name = { below, strcspn(below, "/") };
-    const bool is_in_directory = below[name.length] == '/';
+    const struct hash_count entry = { .digest = digest, .files = files };
 
-    if (self->directories.length == 0)
-        self->last_directory = add_directory(self, view_of("."));
-    if (is_in_directory && !view_is(name, self->directories.at + self->last_directory))
-        self->last_directory = add_directory(self, name);
-    entry.directory = is_in_directory ? self->last_directory : 0;
     bytes_add(&self->all, (struct view){ (const char *) &entry, sizeof entry });
 }
 

@@ -15,23 +15,18 @@
 struct hash_count {
     uint64_t digest; /* the start of the hash */
     int32_t files;
-    uint32_t directory; /* of one of these files: an offset in `directories` */
+    uint32_t unused;
 };
 
 struct hash_counts {
-    struct bytes all;         /* sorted by digest, except during a scan */
-    struct bytes directories; /* at the top of the folder; each name ends with a NUL */
-    uint32_t last_directory;
+    struct bytes all; /* sorted by digest, except during a scan */
 };
 
 struct hash_count *hash_counts_at(const struct hash_counts *);
 size_t hash_counts_length(const struct hash_counts *);
 void hash_counts_fini(struct hash_counts *);
 
-/* Return the offset of a name in `directories`, and add the name if it is not there. */
-uint32_t hash_counts_directory(struct hash_counts *, struct view name);
-/* Add a file, whose path in the folder is `below`. Files at the top count for the directory ".". */
-void hash_counts_add(struct hash_counts *, struct hash_count, const char *below);
+void hash_counts_add(struct hash_counts *, uint64_t digest, int32_t files);
 /* Sort, add up the counts of each content, and drop those without a file. */
 void hash_counts_merge(struct hash_counts *);
 

@@ -1,66 +1,62 @@
 /*
- * saved - keeps a folder's alarm, snapshot and bursts in the catalog.
+ * saved - keeps a folder's snapshot and the numbers of its alarm in the catalog.
  *
- * The saved snapshot is a `struct snapshot_head`, the counts, and the names of the directories.
+ * The saved snapshot is a `struct snapshot_head` and the counts. Versions up to 1.2 add some names.
  */
 
 #include "actors/journal/alarm/alarm_internal.h"
 
 #include "actors/journal/core/numbers.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <stddef.h>
-#include <stdlib.h>
+#include <sys/param.h>
 
 /*
- * Each prefix is followed by the path of the copy. The nodes of a cluster share the numbers, but not
- * the snapshot. So a node that leads again sees that its own snapshot is outdated.
+ * Each prefix is followed by the path of the copy. The nodes of a cluster share the numbers that begin
+ * with "folder:", but not the snapshot or the ledger. So a node that leads again sees from a shared time
+ * that its own are outdated.
  */
 #define SAVED "census:"
-#define OVERWRITTEN "census-overwritten:"
-#define REMOVED "census-removed:"
-#define ACCEPTED "census-accepted:"
 #define TAKEN "folder:census:"
+#define LEDGER "folder:ledger:"
+#define OWN_LEDGER "ledger:"
+
+#define NUMBER(name, field)                                           \
+    {                                                                 \
+        "folder:alarm-" name ":", offsetof(struct alarm_state, field) \
+    }
 
 static const struct {
     const char *prefix;
-    size_t offset; /* in struct bursts */
+    size_t offset;
 } saved_numbers[] = {
-    { "folder:before-loss:", offsetof(struct bursts, before_loss_ns) },
-    { "folder:day-lost:", offsetof(struct bursts, lost) },
-    { "folder:day-removed:", offsetof(struct bursts, removed) },
-    { "folder:dated:", offsetof(struct bursts, is_dated) },
-    { "folder:latest-has-grown:", offsetof(struct bursts, has_grown) },
-    { "folder:latest-start:", offsetof(struct bursts, latest.start_ns) },
-    { "folder:latest-end:", offsetof(struct bursts, latest.end_ns) },
-    { "folder:latest-lost:", offsetof(struct bursts, latest.lost) },
-    { "folder:latest-removed:", offsetof(struct bursts, latest.removed) },
-    { "folder:latest-overwritten:", offsetof(struct bursts, latest.overwritten) },
-    { "folder:latest-renamed:", offsetof(struct bursts, latest.renamed) },
-    { "folder:latest-young:", offsetof(struct bursts, latest.young) },
-    { "folder:latest-young-at:", offsetof(struct bursts, latest.young_ns) },
-    { "folder:worst-start:", offsetof(struct bursts, worst.start_ns) },
-    { "folder:worst-end:", offsetof(struct bursts, worst.end_ns) },
-    { "folder:worst-lost:", offsetof(struct bursts, worst.lost) },
-    { "folder:worst-removed:", offsetof(struct bursts, worst.removed) },
-    { "folder:worst-overwritten:", offsetof(struct bursts, worst.overwritten) },
-    { "folder:worst-renamed:", offsetof(struct bursts, worst.renamed) },
-    { "folder:worst-young:", offsetof(struct bursts, worst.young) },
-    { "folder:worst-young-at:", offsetof(struct bursts, worst.young_ns) },
-    { "folder:earlier-start:", offsetof(struct bursts, earlier.start_ns) },
-    { "folder:earlier-lost:", offsetof(struct bursts, earlier.lost) },
-    { "folder:earlier-removed:", offsetof(struct bursts, earlier.removed) },
-    { "folder:tentative:", offsetof(struct bursts, is_tentative) },
-    { "folder:deferred-start:", offsetof(struct bursts, deferred.start_ns) },
-    { "folder:deferred-lost:", offsetof(struct bursts, deferred.lost) },
-    { "folder:deferred-young:", offsetof(struct bursts, deferred.young) },
-    { "folder:ended-start:", offsetof(struct bursts, ended.start_ns) },
-    { "folder:ended-end:", offsetof(struct bursts, ended.end_ns) },
-    { "folder:renames-start:", offsetof(struct bursts, renames.start_ns) },
-    { "folder:renames-end:", offsetof(struct bursts, renames.end_ns) },
+    NUMBER("since", since_ns),
+    NUMBER("undo", undo_ns),
+    NUMBER("overwrites", overwrites),
+    NUMBER("until", until_ns),
+    NUMBER("slow", slow_ns),
+    NUMBER("lacks-ledger", lacks_ledger),
+    NUMBER("ended", ended_ns),
+    NUMBER("accepted", is_accepted),
+    NUMBER("unswept", unswept),
+    NUMBER("latest-start", bursts.latest.start_ns),
+    NUMBER("latest-end", bursts.latest.end_ns),
+    NUMBER("latest-lost", bursts.latest.lost),
+    NUMBER("latest-young", bursts.latest.young),
+    NUMBER("latest-removes", bursts.latest.has_removal),
+    NUMBER("latest-undo", bursts.latest.undo_ns),
+    NUMBER("worst-start", bursts.worst.start_ns),
+    NUMBER("worst-end", bursts.worst.end_ns),
+    NUMBER("worst-lost", bursts.worst.lost),
+    NUMBER("worst-young", bursts.worst.young),
+    NUMBER("renames-start", bursts.renames_start_ns),
+    NUMBER("renames-end", bursts.renames_end_ns),
 };
 
-enum { UNSAVED_PART = 100 }; /* of the files may grow or move before we write the snapshot again */
+constexpr size_t UNSAVED_PART = 100; /* of the files may grow or move before we save them again */
 
 uint64_t
 alarm_lost_files(struct journal *journal, const struct alarm *self)
@@ -74,95 +70,36 @@ alarm_save_lost_files(struct journal *journal, const struct alarm *self, uint64_
     journal_note_folder_number(journal, FOLDER_LOSSES, self->path, lost);
 }
 
-uint64_t
-alarm_saved_snapshot_ns(struct journal *journal, const struct alarm *self)
-{
-    return journal_folder_number(journal, TAKEN, self->path);
-}
-
 static uint64_t *
-number_in(struct bursts *bursts, size_t index)
+number_in(struct alarm_state *state, size_t index)
 {
-    return (void *) ((char *) bursts + saved_numbers[index].offset);
+    return (void *) ((char *) state + saved_numbers[index].offset);
 }
 
 static void
-save_hashes(struct journal *journal, const struct alarm *self, const char *prefix,
-    struct lost_hashes *hashes)
-{
-    char *name = memory_print("%s%s", prefix, self->path);
-    struct bytes saved = lost_hashes_save(hashes);
-
-    catalog_note_secret(journal->catalog, name, bytes_view(&saved));
-    bytes_free(&saved);
-    free(name);
-}
-
-static void
-load_hashes(struct journal *journal, const struct alarm *self, const char *prefix,
-    struct lost_hashes *hashes)
-{
-    char *name = memory_print("%s%s", prefix, self->path);
-    struct bytes saved = catalog_secret(journal->catalog, name);
-
-    lost_hashes_load(hashes, bytes_view(&saved));
-    bytes_free(&saved);
-    free(name);
-}
-
-static void
-save_bursts(struct journal *journal, struct alarm *self)
+save_numbers(struct journal *journal, struct alarm *self)
 {
     for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
-        if (*number_in(&self->bursts, i) != *number_in(&self->saved_bursts, i))
+        if (*number_in(&self->state, i) != *number_in(&self->saved_state, i))
             journal_note_folder_number(journal, saved_numbers[i].prefix, self->path,
-                *number_in(&self->bursts, i));
-    self->saved_bursts = self->bursts;
-    if (self->overwritten.is_unsaved) {
-        lost_hashes_keep_bursts(&self->overwritten, &self->bursts);
-        save_hashes(journal, self, OVERWRITTEN, &self->overwritten);
-    }
-    if (self->removed.is_unsaved)
-        save_hashes(journal, self, REMOVED, &self->removed);
-    if (self->accepted.is_unsaved)
-        save_hashes(journal, self, ACCEPTED, &self->accepted);
-}
-
-void
-alarm_load_bursts(struct journal *journal, struct alarm *self)
-{
-    struct bursts *bursts = &self->bursts;
-
-    for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
-        *number_in(bursts, i) = journal_folder_number(journal, saved_numbers[i].prefix, self->path);
-    self->saved_bursts = *bursts;
-    /* Version 1.0 kept no count. With one that is too high, no burst gets the blame for its loss. */
-    if (bursts->lost == 0 && bursts->worst.start_ns == 0 &&
-        (bursts->before_loss_ns > 0 || alarm_lost_files(journal, self) > 0))
-        bursts->lost = UINT32_MAX;
-    /* Version 1.1 did not save this number. */
-    if (bursts->worst.removed == 0 && bursts->worst.lost > bursts->worst.overwritten)
-        bursts->worst.removed = bursts->worst.lost - bursts->worst.overwritten;
+                *number_in(&self->state, i));
+    self->saved_state = self->state;
 }
 
 void
 alarm_save(struct journal *journal, struct alarm *self)
 {
-    char *name = memory_print(SAVED "%s", self->path);
-    struct bytes saved = { NULL, 0, 0 };
+    AUTO_FREE char *name = memory_print(SAVED "%s", self->path);
+    [[gnu::cleanup(bytes_free)]] struct bytes saved = {};
 
     self->unsaved_changes = 0;
     self->head.count = hash_counts_length(&self->taken);
     if (self->head.taken_ns > 0)
         bytes_add(&saved, (struct view){ (const char *) &self->head, sizeof self->head });
     bytes_add(&saved, bytes_view(&self->taken.all));
-    bytes_add(&saved, bytes_view(&self->taken.directories));
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
     journal_note_folder_number(journal, TAKEN, self->path, self->head.taken_ns);
-    self->overwritten.is_unsaved = self->removed.is_unsaved = self->accepted.is_unsaved = true;
-    save_bursts(journal, self);
-    bytes_free(&saved);
-    free(name);
+    save_numbers(journal, self);
 }
 
 /* After a crash, the few files whose growth or move was not saved count as lost. That is far from an alarm. */
@@ -173,46 +110,75 @@ folder_alarms_save(struct journal *journal, bool is_last)
         if (self->unsaved_changes > (is_last ? 0 : hash_counts_length(&self->taken) / UNSAVED_PART))
             alarm_save(journal, self);
         else
-            save_bursts(journal, self);
+            save_numbers(journal, self);
 }
 
 static void
-parse(struct alarm *self, struct view saved, uint64_t taken_ns)
+load_snapshot(struct journal *journal, struct alarm *self)
 {
+    AUTO_FREE char *name = memory_print(SAVED "%s", self->path);
+    [[gnu::cleanup(bytes_free)]] struct bytes saved = catalog_secret(journal->catalog, name);
     struct snapshot_head head;
 
     if (saved.length < sizeof head)
         return;
     memcpy(&head, saved.at, sizeof head);
-    saved = view_after(saved, sizeof head);
-    if (head.taken_ns != taken_ns || head.count > saved.length / sizeof(struct hash_count))
+    if (head.taken_ns != journal_folder_number(journal, TAKEN, self->path) ||
+        head.count > (saved.length - sizeof head) / sizeof(struct hash_count))
         return;
     self->head = head;
-    bytes_add(&self->taken.all, (struct view){ saved.at, head.count * sizeof(struct hash_count) });
-    bytes_add(&self->taken.directories, view_after(saved, self->taken.all.length));
+    bytes_add(&self->taken.all,
+        (struct view){ saved.at + sizeof head, head.count * sizeof(struct hash_count) });
 }
 
+/* Take the undo from the numbers of version 1.0, 1.1 or 1.2. The first knows only the day's first loss. */
 static void
-load(struct journal *journal, struct alarm *self)
+load_old_alarm(struct journal *journal, struct alarm *self)
 {
-    char *name = memory_print(SAVED "%s", self->path);
-    struct bytes saved = catalog_secret(journal->catalog, name);
+#define OLD(name) journal_folder_number(journal, "folder:" name ":", self->path)
+    struct alarm_state *state = &self->state;
 
-    parse(self, bytes_view(&saved), journal_folder_number(journal, TAKEN, self->path));
-    alarm_load_bursts(journal, self);
-    load_hashes(journal, self, OVERWRITTEN, &self->overwritten);
-    load_hashes(journal, self, REMOVED, &self->removed);
-    load_hashes(journal, self, ACCEPTED, &self->accepted);
-    self->has_unsearched_removals = true;
-    self->is_loaded = true;
-    bytes_free(&saved);
-    free(name);
+    if (OLD("dated")) {
+        state->undo_ns = OLD("worst-start") - 1;
+        state->until_ns = OLD("worst-end") + BURST_PAUSE_NS;
+        state->overwrites = OLD("worst-overwritten") > 0;
+    } else {
+        state->undo_ns = OLD("before-loss") > 0 ? OLD("before-loss") : OLD("census");
+        state->until_ns = clock_wall_ns();
+        state->overwrites = OLD("day-lost") == 0 || OLD("day-lost") > OLD("day-removed");
+    }
+    state->since_ns = OLD("earlier-start") > 0 ? OLD("earlier-start") - 1 : state->undo_ns;
+#undef OLD
+}
+
+/* Begin an empty ledger, because another node or an older version has led the folder last. */
+static void
+begin_ledger(struct journal *journal, struct alarm *self)
+{
+    const uint64_t now_ns = clock_wall_ns();
+
+    catalog_losses_drop(journal->catalog, self->path, UINT64_MAX);
+    journal_note_folder_number(journal, LEDGER, self->path, now_ns);
+    journal_note_folder_number(journal, OWN_LEDGER, self->path, now_ns);
+    self->state.lacks_ledger = alarm_lost_files(journal, self) > 0;
+    if (self->state.lacks_ledger && self->state.since_ns == 0)
+        load_old_alarm(journal, self);
+    self->state.bursts = (struct bursts){};
+    self->state.slow_ns = self->awaited = 0;
+    save_numbers(journal, self);
 }
 
 void
-folder_alarms_load(struct journal *journal)
+alarm_load(struct journal *journal, struct alarm *self)
 {
-    for (struct alarm *self = journal->alarms; self; self = self->next)
-        if (!self->is_loaded && journal->conf->cluster.role != AS_STANDBY)
-            load(journal, self);
+    const uint64_t ledger_ns = journal_folder_number(journal, LEDGER, self->path);
+
+    load_snapshot(journal, self);
+    for (size_t i = 0; i < sizeof saved_numbers / sizeof *saved_numbers; i++)
+        *number_in(&self->state, i) =
+            journal_folder_number(journal, saved_numbers[i].prefix, self->path);
+    self->saved_state = self->state;
+    if (ledger_ns == 0 || ledger_ns != journal_folder_number(journal, OWN_LEDGER, self->path))
+        begin_ledger(journal, self);
+    self->has_unsearched_removals = self->is_loaded = true;
 }

@@ -12,39 +12,37 @@
 #include "base/memory.h"
 #include "base/names/patterns.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 enum { LARGE_FROM_PART = 4, ALL_FROM_FILES = 5 };
+constexpr uint64_t AFTERMATH_NS = 60 * BURST_PAUSE_NS;
 
 void
 alarm_clear(struct alarm *self)
 {
     hash_counts_fini(&self->taken);
     hash_counts_fini(&self->scan.found);
-    lost_hashes_clear(&self->overwritten);
-    lost_hashes_clear(&self->removed);
     free(self->present);
-    *self = (struct alarm){ self->next, self->path, .excludes = self->excludes,
-        .excludes_digest = self->excludes_digest, .is_loaded = self->is_loaded,
-        .large_ms = self->large_ms, .changed_seq = self->changed_seq,
-        .saved_bursts = self->saved_bursts, .accepted = self->accepted };
+    self->present = NULL;
+    self->head = (struct snapshot_head){};
+    self->scan = (struct snapshot_scan){};
+    self->search = (struct move_search){};
+    self->state.bursts = (struct bursts){};
+    self->files = self->lost = self->present_files = self->unhashed = 0;
 }
 
 bool
 alarm_has_snapshot(const struct alarm *self)
 {
-    return self->head.taken_ns > 0 && self->head.excludes == self->excludes_digest;
+    return self->head.taken_ns > 0 && self->head.excludes == self->excludes_digest && !self->is_off;
 }
 
-const char *
-alarm_counted_part(const struct alarm *self, const char *path)
+bool
+alarm_counts(const struct alarm *self, const char *path)
 {
-    const char *below =
-        path_is_under(view_of(path), view_of(self->path)) ? path + strlen(self->path) + 1 : NULL;
-
-    return below && !patterns_exclude(self->excludes, below, false) ? below : NULL;
+    return path_is_under(view_of(path), view_of(self->path)) &&
+        !patterns_exclude(self->excludes, path + strlen(self->path) + 1, false);
 }
 
 /* ---- the loss -------------------------------------------------------------------------------- */
@@ -61,70 +59,44 @@ is_large_part(uint64_t lost, uint64_t files)
     return lost >= BURST_LARGE_FILES && lost * LARGE_FROM_PART >= files;
 }
 
-/* `lost` of the snapshot's `files` are gone, and so are `young` other files. */
-static bool
-is_large(const struct alarm *self, uint64_t lost, uint64_t young, uint64_t files)
+bool
+alarm_is_large(const struct alarm *self, uint64_t lost, uint64_t young)
 {
-    return is_large_part(lost, files) ||
-        is_large_part(lost + young, MAX(files, self->present_files)) ||
-        (lost >= ALL_FROM_FILES && lost == files);
+    return is_large_part(lost, self->files) ||
+        is_large_part(lost + young, MAX(self->files, self->present_files)) ||
+        (lost >= ALL_FROM_FILES && lost == self->files);
 }
 
-struct loss
-alarm_count_loss(const struct alarm *self)
+bool
+alarm_has_large_loss(const struct alarm *self)
 {
-    const uint64_t lost = alarm_lost_from_snapshot(self),
-                   young = self->present ? self->bursts.worst.young : 0;
-
-    return (struct loss){ self->present || self->head.taken_ns == 0, lost + young, young,
-        is_large(self, lost, young, self->files) };
-}
-
-void
-alarm_update_bursts(struct alarm *self, bool is_removal)
-{
-    const struct burst *latest = &self->bursts.latest;
-    const uint64_t lost = alarm_lost_from_snapshot(self);
-
-    if (!self->present)
-        return;
-    bursts_count(&self->bursts, lost, is_removal);
-    bursts_judge_latest(&self->bursts,
-        is_large(self, latest->lost, latest->young, self->files - lost + latest->lost));
-}
-
-void
-alarm_list_losses(const struct alarm *self, char *list, size_t capacity)
-{
-    const struct bytes *names = &self->taken.directories;
-    const struct hash_count *at = hash_counts_at(&self->taken);
-    int32_t *lost = memory_new((names->length + 1) * sizeof *lost); /* by the name's offset */
-
-    for (size_t i = 0; self->present && i < hash_counts_length(&self->taken); i++)
-        if (self->present[i] <= 0 && at[i].directory < names->length)
-            lost[at[i].directory] += at[i].files;
-    list[0] = '\0';
-    for (size_t used = 0, worst = 0;; lost[worst] = 0) {
-        for (size_t i = 0; i < names->length; i += strlen(names->at + i) + 1)
-            worst = lost[i] > lost[worst] ? i : worst;
-        if (lost[worst] == 0 || used + strlen(names->at + worst) + 1 >= capacity)
-            break;
-        used += (size_t) sprintf(list + used, "%s\n", names->at + worst);
-    }
-    free(lost);
+    return self->present &&
+        alarm_is_large(self, alarm_lost_from_snapshot(self),
+            bursts_worst(&self->state.bursts).young);
 }
 
 /* ---- scans ----------------------------------------------------------------------------------- */
 
+/* Return true if an undo may still be running, or the user may be deleting an attacker's files. */
+static bool
+is_aftermath(const struct alarm *self)
+{
+    return self->state.is_accepted ||
+        (self->state.since_ns > 0 && clock_wall_ns() < self->state.ended_ns + AFTERMATH_NS);
+}
+
 void
-alarm_renew_snapshot(struct alarm *self, bool is_provisional)
+alarm_renew_snapshot(struct journal *journal, struct alarm *self, bool is_provisional)
 {
     const bool is_fresh = alarm_has_snapshot(self) && !self->head.is_provisional &&
-        clock_wall_ns() - self->head.taken_ns < ALARM_DAY_NS;
+        (clock_wall_ns() - self->head.taken_ns < ALARM_DAY_NS || is_aftermath(self));
 
-    if (self->head.taken_ns > 0 && !alarm_has_snapshot(self))
+    if (self->head.taken_ns > 0 && !alarm_has_snapshot(self)) {
         alarm_clear(self);
-    if (is_fresh || alarm_count_loss(self).is_large)
+        catalog_losses_drop(journal->catalog, self->path, UINT64_MAX);
+        alarm_save(journal, self);
+    }
+    if (self->is_off || is_fresh || alarm_has_large_loss(self))
         return;
     self->scan.runs = self->scan.renews = true;
     self->scan.is_provisional = is_provisional;
@@ -134,14 +106,13 @@ static void
 scan_row(void *context, const struct catalog_row *row)
 {
     struct alarm *self = context;
-    const char *below = row_is_file(row) ? alarm_counted_part(self, row->path) : NULL;
+    const bool counts = row_is_file(row) && alarm_counts(self, row->path);
 
     strcpy(self->scan.after, row->path);
-    if (below && digest_of(row->hash) == 0)
+    if (counts && digest_of(row->hash) == 0)
         self->scan.unhashed++;
-    else if (below)
-        hash_counts_add(&self->scan.found, (struct hash_count){ digest_of(row->hash), .files = 1 },
-            below);
+    else if (counts)
+        hash_counts_add(&self->scan.found, digest_of(row->hash), 1);
 }
 
 static void
@@ -163,6 +134,22 @@ recount(struct alarm *self, const struct hash_counts *found)
     }
 }
 
+/* A burst that is under way keeps its losses, so that its undo also covers what it did before today. */
+static void
+begin_day(struct journal *journal, struct alarm *self)
+{
+    struct alarm_state *state = &self->state;
+    const uint64_t reach_ns = bursts_reach_ns(&state->bursts, self->head.taken_ns);
+
+    state->bursts.worst = (struct burst){};
+    if (state->bursts.latest.start_ns < reach_ns)
+        state->bursts.latest = (struct burst){};
+    if (is_aftermath(self))
+        return;
+    catalog_losses_drop(journal->catalog, self->path, reach_ns - BURST_PAUSE_NS);
+    state->since_ns = state->until_ns = state->unswept = 0;
+}
+
 static void
 end_scan(struct journal *journal, struct alarm *self)
 {
@@ -172,22 +159,18 @@ end_scan(struct journal *journal, struct alarm *self)
     recount(self, &scan->found);
     self->unhashed = scan->unhashed;
     self->may_miss_copies = false;
-    if (scan->renews && !alarm_count_loss(self).is_large) {
+    if (scan->renews && !alarm_has_large_loss(self) && alarm_lost_files(journal, self) == 0) {
         hash_counts_fini(&self->taken);
         self->taken = scan->found;
         self->head = (struct snapshot_head){ clock_wall_ns(), scan->is_provisional,
             hash_counts_length(&self->taken), self->excludes_digest };
         self->unhashed = 0;
         recount(self, &self->taken);
-        if (lost_hashes_count(&self->overwritten) == 0) /* an earlier leader has counted them */
-            self->bursts.latest.young = 0;
-        lost_hashes_clear(&self->removed);
-        bursts_begin_day(&self->bursts, self->head.taken_ns);
+        begin_day(journal, self);
         alarm_save(journal, self);
         journal_commit_soon(journal);
     } else {
         hash_counts_fini(&scan->found);
-        alarm_update_bursts(self, false);
     }
     *scan = (struct snapshot_scan){ .runs = false };
 }
@@ -222,31 +205,17 @@ adjust(struct alarm *self, struct hash_count *taken, int32_t files, int32_t pres
     self->lost += alarm_present_files(self, taken) <= 0 ? (uint64_t) taken->files : 0;
 }
 
-/* Note that a content of the snapshot is back, or has turned up in another folder. */
-static void
-end_removal(struct alarm *self, const struct hash_count *taken)
-{
-    const uint64_t removed_ns = lost_hashes_time(&self->removed, taken->digest);
-
-    if (removed_ns > 0) {
-        lost_hashes_take(&self->removed, taken->digest);
-        bursts_note_removed_back(&self->bursts, (uint64_t) taken->files, removed_ns);
-    }
-}
-
 void
 alarm_count_file(struct alarm *self, const char *path, const uint8_t *hash, int32_t change)
 {
-    const char *below = digest_of(hash) != 0 ? alarm_counted_part(self, path) : NULL;
-    struct hash_count *taken = below ? hash_counts_find(&self->taken, digest_of(hash)) : NULL;
+    struct hash_count *taken = hash_counts_find(&self->taken, digest_of(hash));
 
-    if (below && strcmp(path, self->scan.after) <= 0)
-        hash_counts_add(&self->scan.found, (struct hash_count){ digest_of(hash), .files = change },
-            below);
-    if (below && (change > 0 || self->present_files > 0))
+    if (digest_of(hash) == 0 || !alarm_counts(self, path))
+        return;
+    if (strcmp(path, self->scan.after) <= 0)
+        hash_counts_add(&self->scan.found, digest_of(hash), change);
+    if (change > 0 || self->present_files > 0)
         self->present_files += (uint64_t) change;
-    if (taken && change > 0)
-        end_removal(self, taken);
     if (taken)
         adjust(self, taken, 0, change);
 }
@@ -294,19 +263,16 @@ void
 alarm_count_growth(struct alarm *self, uint64_t old_digest, uint64_t new_digest)
 {
     struct hash_count *old = hash_counts_find(&self->taken, old_digest);
-    uint32_t directory;
 
     if (!old || alarm_present_files(self, old) > old->files)
         return;
-    directory = old->directory;
     adjust(self, old, -1, 0);
     if (old->files == 0)
         remove_count(self, old);
     if (!hash_counts_find(&self->taken, new_digest))
-        insert_counts(self, &(struct hash_count){ new_digest, 0, directory }, 1);
+        insert_counts(self, &(struct hash_count){ .digest = new_digest }, 1);
     adjust(self, hash_counts_find(&self->taken, new_digest), +1, 0);
     self->unsaved_changes++;
-    self->bursts.has_grown = true;
 }
 
 /* The count stays without files, because closing the gap for each moved file would take long. */
@@ -317,7 +283,6 @@ alarm_count_move(struct alarm *self, uint64_t digest)
 
     if (!taken)
         return;
-    end_removal(self, taken);
     self->files -= MIN(self->files, (uint64_t) taken->files);
     adjust(self, taken, -taken->files, 0);
     self->unsaved_changes++;
@@ -334,15 +299,13 @@ alarm_count_arrivals(struct alarm *self, struct hash_counts *arrivals)
     hash_counts_merge(arrivals);
     for (size_t i = 0; i < hash_counts_length(arrivals); i++) {
         struct hash_count *taken = hash_counts_find(&self->taken, at[i].digest);
-        const char *name = arrivals->directories.at + at[i].directory;
 
         if (taken && taken->files > 0)
             continue;
         if (taken)
             adjust(self, taken, +1, 0);
         else
-            at[count++] = (struct hash_count){ at[i].digest, 1,
-                hash_counts_directory(&self->taken, view_of(name)) };
+            at[count++] = (struct hash_count){ .digest = at[i].digest, .files = 1 };
         self->files++;
         self->unsaved_changes++;
     }

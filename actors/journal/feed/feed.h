@@ -211,9 +211,8 @@ bool limits_take_request(struct journal *, const struct message_limit *); /* tru
 void limits_send(struct journal *, unsigned backup);                      /* a TUNE */
 /* Send a TUNE to each backup whose alarms (backup/core/alarms.h) are out of date. */
 void limits_follow_alarms(struct journal *);
-/* Refuse if an alarm holds versions of the path, "" for all, up to that time. UINT64_MAX: any time. */
-enum outcome limits_check_prune(struct journal *, const char *path, uint64_t before_ns,
-    struct report *);
+/* Refuse if an alarm holds versions of the path; "" means all paths. */
+enum outcome limits_check_prune(struct journal *, const char *path, struct report *);
 /* During an alarm, take the advice to free versions out of a backup's reason. */
 void limits_withhold_prune(struct journal *, struct report *reason);
 bool limits_is_paused(const struct journal *, unsigned backup);

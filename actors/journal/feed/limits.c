@@ -302,20 +302,18 @@ limits_follow_alarms(struct journal *self)
 }
 
 enum outcome
-limits_check_prune(struct journal *self, const char *path, uint64_t before_ns,
-    struct report *report)
+limits_check_prune(struct journal *self, const char *path, struct report *report)
 {
     struct message_alarm alarm;
 
-    return alarms_hold(folder_records_current(self), path, before_ns, &alarm)
-        ? alarm_refuse(&alarm, before_ns != UINT64_MAX, report)
-        : DONE;
+    return alarms_hold(folder_records_current(self), path, &alarm) ? alarm_refuse(&alarm, report)
+                                                                   : DONE;
 }
 
 void
 limits_withhold_prune(struct journal *self, struct report *reason)
 {
-    if (reason->text[0] && limits_check_prune(self, "", UINT64_MAX, &(struct report){ 0 }) != DONE)
+    if (reason->text[0] && limits_check_prune(self, "", &(struct report){ 0 }) != DONE)
         alarm_replace_advice(reason);
 }
 

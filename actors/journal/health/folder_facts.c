@@ -10,31 +10,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Say where files were lost, the worst first: "'2023', 'Unsorted' and its top directory". */
-static const char *
-describe_loss(struct watched_folder *folder)
-{
-    enum { NAMED_MAX = 3 };
-    char lines[FOLDER_LIST_BYTES], *rest = lines, *text = folder->lost_text;
-    bool has_more = alarm_has_young_losses(folder->alarm); /* we do not know where those are */
-    size_t count = 0;
-
-    alarm_list_losses(folder->alarm, lines, sizeof lines);
-    for (const char *name; (name = strsep(&rest, "\n")) && *name; count++) {
-        const char *separator = count == 0 ? "" : (rest && *rest) || has_more ? ", " : " and ";
-
-        if (count == NAMED_MAX) {
-            has_more = true;
-            break;
-        }
-        text += strcmp(name, ".") == 0 ? sprintf(text, "%sits top directory", separator)
-                                       : sprintf(text, "%s'%.255s'", separator, name);
-    }
-    if (has_more)
-        strcpy(text, " and elsewhere");
-    return count > 0 ? folder->lost_text : "the folder";
-}
-
 /* Return true if the folder's copy finds no space, and placeholders are possible instead. */
 static bool
 has_outgrown_primary(struct journal *self, const struct watched_folder *folder)
@@ -88,16 +63,10 @@ facts_of(struct journal *self, struct watched_folder *folder)
     folder_review_alarm(self, folder);
     facts.lost = alarm_lost_files(self, folder->alarm);
     if (facts.lost > 0) {
-        const struct undo undo = alarm_undo(self, folder->alarm);
-
-        facts.lost_in = describe_loss(folder);
-        facts.before_loss_ns = undo.at_ns;
-        facts.earlier_loss_ns = undo.earlier_ns;
-        facts.has_overwrites = undo.overwrites;
-        facts.may_be_work = undo.is_doubtful;
+        facts.loss = alarm_plan(self, folder->alarm);
         facts.has_vanished_since = *facts.trouble &&
             (facts.code == HEALTH_FOLDER_UNREADABLE || facts.code == HEALTH_FOLDER_DIFFERS) &&
-            folder_last_sync_ns(self, folder) > undo.ended_ns;
+            folder_last_sync_ns(self, folder) > alarm_undo(folder->alarm).ended_ns;
     }
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
     if (facts.is_packaged)

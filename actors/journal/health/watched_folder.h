@@ -38,8 +38,7 @@ struct watched_folder {
     uint64_t incomplete;
     char incomplete_path[FOLDER_TROUBLE_BYTES];
     char busy_paths[FOLDER_LIST_BYTES];
-    char lost_text[FOLDER_LIST_BYTES];  /* for the facts */
-    char busy_path[PATH_BYTES_MAX + 1]; /* likewise */
+    char busy_path[PATH_BYTES_MAX + 1]; /* for the facts */
     struct only_copies only_copies;     /* likewise */
     char unit[UNIT_NAME_BYTES];
 };

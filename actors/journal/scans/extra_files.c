@@ -239,7 +239,7 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
     if (!place_find(self, name, &place))
         return DONE;
     if (catalog_finding_count(self->catalog, place_id(self, place), FINDING_BAD_VERSION) > 0 &&
-        limits_check_prune(self, "", UINT64_MAX, report) != DONE)
+        limits_check_prune(self, "", report) != DONE)
         return REFUSED;
     while (catalog_finding_next(self->catalog, place_id(self, place), &file)) {
         if (!decide_may_prune(file.kind))

@@ -145,7 +145,7 @@ refer_to_worker(struct journal *self, const struct message_prune_versions *m, st
 {
     char *path = view_dup(m->uri), time[MOMENT_BYTES];
 
-    if (limits_check_prune(self, path, m->before_ns, report) == DONE)
+    if (limits_check_prune(self, path, report) == DONE)
         report_set(report, REFUSED, CAUSE_UNSUPPORTED,
             "the server cannot remove the versions of '%.*s'. At the worker, run: " CMD
             "sudo knarr-worker --config /etc/knarr/%.*s.conf --versions-before %s%s%s" CMD_END
@@ -171,7 +171,7 @@ on_prune_history(void *arg, struct envelope *envelope)
     if (m->backup.length > 0)
         step.outcome = refer_to_worker(self, m, &step.report);
     else if (!m->is_dry)
-        step.outcome = limits_check_prune(self, "", UINT64_MAX, &step.report);
+        step.outcome = limits_check_prune(self, "", &step.report);
     if (step.outcome == DONE)
         primary_start(self, step);
     else

@@ -42,7 +42,7 @@
 
 #define KEY_FOLDERS KEY_KNARR ".folders"
 
-static int is_external, wants_copy, wants_no_copy; /* the options */
+static int is_external, wants_copy, wants_no_copy, wants_alarm, wants_no_alarm; /* the options */
 
 const struct poptOption folder_add_options[] = {
     INCLUDE_OPTIONS(exclude_options),
@@ -50,6 +50,10 @@ const struct poptOption folder_add_options[] = {
         NULL },
     { "no-copy", 0, POPT_ARG_NONE, &wants_no_copy, 0,
         "keep large files only in the folder and on the backups", NULL },
+    { "no-alarm", 0, POPT_ARG_NONE, &wants_no_alarm, 0,
+        "raise no alarm for a large loss, because programs rewrite these files all the time",
+        NULL },
+    { "alarm", 0, POPT_ARG_NONE, &wants_alarm, 0, "raise alarms again", NULL },
     { "external", 0, POPT_ARG_NONE, &is_external, 0,
         "don't let the server read the folder; you run 'knarr folder watch' yourself", NULL },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
@@ -381,6 +385,8 @@ settings_of(const struct new_folder *folder)
         json_object_set_new(settings, "external", json_true());
     if (!folder->has_copy)
         json_object_set_new(settings, "copy", json_false());
+    if (wants_no_alarm)
+        json_object_set_new(settings, "alarm", json_false());
     return settings;
 }
 
@@ -459,9 +465,9 @@ watch_find_configured(const struct conf *conf, const char *directory)
     return NULL;
 }
 
-/* A copy is the default, so it needs no setting. */
+/* A copy and an alarm are the defaults, so they need no setting. */
 static void
-set_copy(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+set_choices(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     bool has_copy)
 {
     char key[sizeof KEY_FOLDERS + 32];
@@ -469,6 +475,20 @@ set_copy(struct revision *revision, const struct conf *old, const struct conf_fo
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].copy", before - old->folders);
     if (has_copy != before->has_copy)
         revision_edit(revision, key, has_copy ? NULL : "false");
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].alarm", before - old->folders);
+    if (before->has_alarm ? wants_no_alarm : wants_alarm)
+        revision_edit(revision, key, wants_alarm ? NULL : "false");
+}
+
+static void
+print_alarm_choice(const char *directory)
+{
+    if (wants_alarm)
+        text_line(stdout, "knarr raises an alarm if %s loses many files.", directory);
+    if (wants_no_alarm)
+        text_line(stdout,
+            "knarr raises no new alarm for %s, so its versions expire even after an attack.",
+            directory);
 }
 
 static void
@@ -481,6 +501,7 @@ print_choice(const struct conf *conf, const char *directory)
     if (wants_copy || wants_no_copy)
         text_advice(stdout, "%s %s its second copy. To wait for that: " CMD "knarr wait" CMD_END,
             directory, wants_copy ? "gets" : "gives up");
+    print_alarm_choice(directory);
 }
 
 /*
@@ -495,10 +516,10 @@ change_folder(struct revision *revision, const struct conf *old, const struct co
     char key[sizeof KEY_FOLDERS + 32];
 
     if (strcmp(folder->uri, before->uri) != 0 || (is_external && !before->is_external))
-        revision->code =
-            call_failed("%s is watched already, as %s. Only its excludes and its second copy can "
-                        "change; for anything else, first run " CMD "knarr folder remove" CMD_END,
-                before->path, before->uri);
+        revision->code = call_failed(
+            "%s is watched already, as %s. Only its excludes, second copy and alarm can "
+            "change; for anything else, first run " CMD "knarr folder remove" CMD_END,
+            before->path, before->uri);
     is_external |= before->is_external && !unit_is_available(old);
     if (revision->code == EXIT_DONE &&
         ((wants_copy && !before->has_copy) ||
@@ -507,7 +528,7 @@ change_folder(struct revision *revision, const struct conf *old, const struct co
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].exclude", before - old->folders);
     if (has_excludes)
         revision_set(revision, key, excludes_as_json());
-    set_copy(revision, old, before, folder->has_copy);
+    set_choices(revision, old, before, folder->has_copy);
     if (!watch_apply(revision, old, has_excludes ? before->path : NULL))
         return;
     if (has_excludes)
@@ -536,7 +557,8 @@ static void
 add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     struct new_folder *folder)
 {
-    const bool only_chooses = (wants_copy || wants_no_copy) && !exclude_options_are_given();
+    const bool only_chooses = (wants_copy || wants_no_copy || wants_alarm || wants_no_alarm) &&
+        !exclude_options_are_given();
     const bool has_unit =
         before->is_external && !is_external && unit_is_available(old) && !only_chooses;
     struct stat top;
@@ -568,6 +590,7 @@ add_new(struct revision *revision, const struct conf *old, struct new_folder *fo
     if (!watch_apply(revision, old, NULL))
         return;
     print_added(revision->conf, folder);
+    print_alarm_choice(folder->directory);
     if (folder->has_unit && unit_enable(folder->directory, folder->user) != EXIT_DONE)
         revision->code = EXIT_FAILED;
 }
@@ -608,7 +631,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
         return;
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].path", before - old->folders);
     revision_set(revision, key, json_string(directory));
-    set_copy(revision, old, before, folder->has_copy);
+    set_choices(revision, old, before, folder->has_copy);
     if (!revision_apply(revision))
         return;
     text_line(stdout, "The folder %s is now in %s.", before->path, directory);
@@ -647,6 +670,8 @@ run_folder_add(struct call *call)
 
     if (wants_copy && wants_no_copy)
         return call_usage(call, "give either --copy or --no-copy");
+    if (wants_alarm && wants_no_alarm)
+        return call_usage(call, "give either --alarm or --no-alarm");
     folder.directory = *call->arguments[0] ? places_absolute(call->arguments[0]) : NULL;
     if (!folder.directory)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[0]);

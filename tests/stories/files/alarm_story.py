@@ -1,15 +1,15 @@
-"""The alarm of a watched folder: it matches the accident, and ends after the command that it prints.
+"""The alarm of a watched folder: the commands that it prints bring every content back, and only then does it end.
 
 The server's clock starts in the morning, and each story moves it towards the present.
 """
 
+import contextlib
 import os
 import re
 import shlex
 import shutil
 import signal
 import sqlite3
-import time
 
 import pytest
 
@@ -18,7 +18,7 @@ from support.buckets import primary_in_bucket
 from support.cluster import in_cluster, with_worker
 from support.encryption import configure as encrypt
 from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, start_watcher, stopped, watching, whole_list
-from support.health import ends_ok, expect, problems
+from support.health import ends_ok, expect, problems, verdict
 from support.redirects import extensions, rule
 from support.trees import URI, make, serve
 
@@ -70,12 +70,6 @@ def files(site):
             for parent, _, names in os.walk(top) if ".knarr" not in parent for name in names}
 
 
-def accept_as_advised(site, undo_words):
-    """Repeat an undo that has left the alarm, and follow its advice."""
-    site.knarr(*shlex.split(re.search(r"knarr (folder accept .*)", site.knarr(*undo_words))[1]), "--yes")
-    stays_ok(site)
-
-
 def write_with_time(site, contents, mtime):
     for name, content in contents.items():
         make(site, {"next": content}, top="camera")
@@ -121,20 +115,46 @@ def truncate(site, names):
     site.in_sync()
 
 
+def keep_the_times(site, names):
+    write_with_time(site, {name: b"pay for " + name.encode() for name in names}, 1e9)
+
+
+def undos(site):
+    """Return the words of each restore that an alarm prints."""
+    site.in_sync()
+    return [shlex.split(command)[1:] for item in verdict(site)["items"] if item["code"] == "folder_lost_files"
+            for command in item["commands"] if " restore " in command]
+
+
 def printed(site):
     """Wait for the alarm, and return the words of its first command."""
     site.in_sync()
     await_finding(site, "were removed or replaced")
-    return shlex.split(re.search(r"knarr (restore .*?) ; ", check(site))[1])
+    return undos(site)[0]
+
+
+def follow(site, expected, rounds=1):
+    """Run all that the status prints, so many times. Then the folder must have these files, and the status be OK."""
+    for _ in range(rounds):
+        printed(site)
+        for words in undos(site):
+            site.run(*words)
+    assert {name: content for name, content in files(site).items() if name in expected} == expected
+    stays_ok(site)
 
 
 def undo(site, expected, overwrites):
-    words = printed(site)
-    assert ("--overwrite" in words) == overwrites, words
-    said = site.run(*words)
-    assert said.returncode == 0 or b"has changed, and stays" in said.stdout, said
-    assert {name: content for name, content in files(site).items() if name in expected} == expected
+    assert ("--overwrite" in printed(site)) == overwrites, undos(site)
+    follow(site, expected)
+
+
+def accept(site):
+    site.knarr(*shlex.split(re.search(r"knarr (folder accept \S+)", check(site))[1]), "--yes")
     stays_ok(site)
+
+
+def numbered(directory, count):
+    return {f"{directory}/{number}": f"{directory} {number}".encode() for number in range(count)}
 
 
 def stays_ok(site):
@@ -149,66 +169,37 @@ def restart(site, how=signal.SIGTERM):
     site.start()
 
 
+# ---- the undo keeps the user's work
+
+
 def test_the_undo_of_a_removal_keeps_the_work_before_and_after_it(site):
     before = working_day(site)
-    edit(site, "notes/6")
-    before.update(files(site))
     remove(site, "new", "old")
     words = printed(site)
     clocks.set_clock(site, "+5m")
-    edit(site, "notes/6", "notes/7", *("notes/%d" % number for number in range(4)))
-    assert printed(site) == words
+    edit(site, *NOTES)
+    assert undos(site) == [words]
     undo(site, {**before, **files(site)}, overwrites=False)
 
 
-def test_the_undo_of_a_removal_keeps_what_was_saved_a_moment_before(site):
+def test_an_edit_just_before_a_removal_stays_and_is_the_users_to_accept(site):
     morning(site)
     clocks.set_clock(site, "-20")
-    edit(site, "old/0.jpg", "old/figure")
+    edit(site, "notes/0", "old/figure")
     before = files(site)
     at(site, 0)
     remove(site, "old")
-    undo(site, before, overwrites=False)
-
-
-@pytest.mark.slow
-def test_an_undo_from_before_an_earlier_removal_names_the_work_in_between(site):
-    junk = {"junk/%d" % number: b"junk %d" % number for number in range(22)}
-    make(site, {**junk, **{"other/%d" % number: b"%d" % number for number in range(60)}})
-    morning(site)
-    at(site, 40)
-    remove(site, "junk")
-    at(site, 30)
-    edit(site, "lock")
-    remove(site, "lock")
-    at(site, 20)
-    edit(site, "old/0.jpg", "old/figure")
-    before = files(site)
-    at(site, 0)
-    remove(site, "old")
-    for command in re.findall(r"knarr (restore .*)", site.knarr(*printed(site))):
-        site.knarr(*shlex.split(command))
-    assert files(site) == {**before, **junk}
-    stays_ok(site)
-
-
-@pytest.mark.slow
-def test_the_undo_of_an_attack_does_not_offer_what_the_attack_has_written(site):
-    morning(site)
-    at(site, 0)
-    encrypt_in_place(site, list(OLD)[1:])
-    for name in OLD:
-        rename(site, name, name + ".locked")
-    site.in_sync()
-    output = site.knarr(*printed(site))
-    has(output, "knarr versions FILE")
-    assert "knarr restore" not in output
+    site.knarr(*printed(site))
+    assert files(site) == before
+    assert [words[1] for words in undos(site)] == [site.path("source/notes/0")]
+    has(check(site), "1 file is not back yet", "changed them yourself")
+    accept(site)
 
 
 @pytest.mark.parametrize("attack, overwrites", [
-    (encrypt_in_place, True),
+    (encrypt_in_place, True), (rename_and_encrypt, False),
     *(pytest.param(*row, marks=pytest.mark.slow) for row in
-      [(encrypt_beside, False), (rename_and_encrypt, False), (encrypt_and_rename, True), (remove_and_create, True), (truncate, True)])])
+      [(encrypt_beside, False), (encrypt_and_rename, False), (remove_and_create, True), (truncate, True), (keep_the_times, True)])])
 def test_the_undo_of_an_attack_that_begins_with_todays_files_keeps_the_days_work(site, attack, overwrites):
     before = working_day(site)
     attack(site, NEW)
@@ -216,83 +207,80 @@ def test_the_undo_of_an_attack_that_begins_with_todays_files_keeps_the_days_work
     undo(site, before, overwrites)
 
 
-@pytest.mark.parametrize("are_old, by_hand", [(True, False), pytest.param(False, False, marks=pytest.mark.slow),
-                                              pytest.param(True, True, marks=pytest.mark.slow)])
-def test_a_late_undo_of_duplicate_files_is_no_second_attack(site, are_old, by_hand):
-    copies = {"album/" + name: content for name, content in OLD.items()}
-    if are_old:
-        make(site, copies)
+def test_the_undo_leaves_other_directories_alone_and_what_is_back_stays_back(site):
+    make(site, {"volumes/a/" + name: content + b"!" for name, content in OLD.items()})
+    make(site, {"volumes/b/database": b"1"})
     morning(site)
-    at(site, 300)
-    make(site, copies)
     at(site, 0)
     before = files(site)
-    encrypt_in_place(site, [*OLD, *copies])
-    printed(site)
-    clocks.set_clock(site, "+5m")
-    if by_hand:
-        make(site, before)
-        stays_ok(site)
-    else:
-        undo(site, before, overwrites=True)
-
-
-@pytest.mark.slow
-def test_the_alarm_stays_while_todays_files_are_overwritten(site):
-    before = working_day(site)
-    encrypt_in_place(site, OLD)
-    encrypt_in_place(site, NEW)
-    words = printed(site)
-    has(check(site), "in 'old', 'notes' and elsewhere")
-    site.knarr(words[0], site.path("source/old"), *words[2:])
+    encrypt_in_place(site, [*(name for name in before if name.startswith("volumes/a")), "notes/0"])
+    edit(site, "volumes/b/database")
+    assert [words[1] for words in undos(site)] == [site.path("source/volumes/a/old")]
+    site.knarr(*printed(site))
     site.in_sync()
-    restart(site)
-    make(site, {"import/" + name: b"an old scan of " + name.encode() for name in NEW}, "outside")
-    for name in NEW:
-        os.utime(site.path("outside/import", name), (1, 1))
-    os.rename(site.path("outside/import"), site.path("source/import"))
-    assert printed(site) == words
-    undo(site, before, overwrites=True)
+    edit(site, "volumes/a/old/0.jpg")
+    work = files(site)
+    note, database = undos(site)
+    assert database[1] == site.path("source/volumes/b/database")
+    site.knarr(*note)
+    assert undos(site) == [database] and files(site) == {**work, "notes/0": NOTES["notes/0"]}
+    accept(site)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("attack", [encrypt_in_place, rename_and_encrypt, encrypt_and_rename])
-def test_an_attack_on_only_todays_files_is_a_loss_but_their_removal_is_not(site, attack):
-    before = working_day(site)
-    attack(site, NEW)
-    undo(site, before, overwrites=True)
-    clocks.set_clock(site, "+5m")
-    remove(site, "new")
-    stays_ok(site)
-
-
-@pytest.mark.slow
-def test_an_import_just_before_the_attack_comes_back(site):
+def test_an_interrupted_undo_goes_on_without_touching_what_is_back(site):
     morning(site)
     at(site, 0)
-    edit(site, "notes/0")
+    encrypt_in_place(site, OLD)
+    words = printed(site)
+    site.knarr(words[0], site.path("source/old/0.jpg"), *words[2:])
+    site.in_sync()
+    edit(site, "old/0.jpg")
+    follow(site, {**OLD, "old/0.jpg": files(site)["old/0.jpg"]})
+
+
+# ---- every content comes back
+
+
+def test_files_that_an_attack_has_not_renamed_yet_come_back(site):
+    morning(site)
+    at(site, 0)
+    encrypt_and_rename(site, list(OLD)[3:])
+    encrypt_in_place(site, list(OLD)[:3])
+    undo(site, OLD, overwrites=True)
+
+
+def test_the_first_victims_come_back_although_ransom_notes_follow_them(site):
+    morning(site)
+    at(site, 0)
+    encrypt_in_place(site, NOTES)
+    edit(site, *numbered("read me", 30))
+    encrypt_in_place(site, OLD)
+    undo(site, {**NOTES, **OLD}, overwrites=True)
+
+
+def test_no_share_of_lost_files_is_excused(site):
+    morning(site)
+    at(site, 0)
+    remove(site, "old", "notes/0")
+    site.knarr(*printed(site))
+    restart(site, signal.SIGKILL)
+    follow(site, {**NOTES, **OLD})
+
+
+@pytest.mark.slow
+def test_an_import_between_an_edit_and_the_attack_comes_back(site):
+    morning(site)
+    at(site, 0)
+    edit(site, "old/0.jpg")
     make(site, NEW)
     site.in_sync()
-    before = files(site)
     encrypt_in_place(site, {**OLD, **NEW})
-    undo(site, before, overwrites=True)
+    follow(site, {**OLD, **NEW}, rounds=2)
 
 
 @pytest.mark.slow
-def test_a_file_that_is_saved_all_the_time_does_not_make_the_day_one_burst(site):
-    morning(site)
-    for step in range(12, 0, -1):
-        clocks.set_clock(site, "-%d" % (40 * step))
-        edit(site, "notes/0", "day/%d" % step)
-    before = {name: content for name, content in files(site).items() if name not in ("notes/0", "day/1", "day/2")}
-    at(site, 0)
-    encrypt_in_place(site, before)
-    edit(site, "notes/0")
-    undo(site, before, overwrites=True)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("attack, overwrites", [(encrypt_in_place, True), (encrypt_beside, False)])
+@pytest.mark.parametrize("attack, overwrites", [(encrypt_in_place, True), (encrypt_beside, False), (keep_the_times, True)])
 def test_a_slow_attack_is_undone_from_before_the_days_first_loss(site, attack, overwrites):
     morning(site)
     for step in range(8):
@@ -303,141 +291,20 @@ def test_a_slow_attack_is_undone_from_before_the_days_first_loss(site, attack, o
 
 
 @pytest.mark.slow
-def test_the_undo_of_a_slow_attack_names_the_younger_files_and_fails(site):
-    working_day(site)
-    victims = [*OLD, *NEW]
+def test_the_younger_victims_of_a_slow_attack_come_back_without_its_earlier_damage(site):
+    morning(site)
     for step in range(7):
         at(site, 80 - 10 * step)
-        encrypt_in_place(site, victims[step::7])
+        encrypt_in_place(site, list(OLD)[step::7] + (list(NEW)[step - 2::5] if step > 1 else []))
+        if step == 1:
+            make(site, NEW)
     at(site, 0)
-    done = site.run(*printed(site))
-    assert done.returncode == 1 and all(name + " came after that time" in whole_list(done.stdout.decode()) for name in NEW), done
-    has(done.stderr.decode(), "may still be damaged", "knarr versions -r")
-
-
-@pytest.mark.slow
-def test_the_undo_of_a_slow_attack_on_young_files_brings_no_damage_back(site):
-    """The alarm knows only the young files of the attack's largest step, which lies in the middle."""
-    young = {"young/%d" % number: b"%d" % number for number in range(130)}
-    morning(site)
-    at(site, 500)
-    edit(site, "notes/0")
-    at(site, 300)
-    make(site, young)
-    before = files(site)
-    steps = [[*OLD, *young][step::18] for step in range(18)]
-    steps[8] += steps.pop()[:6]
-    for step, victims in enumerate(steps):
-        at(site, 180 - 10 * step)
-        encrypt_in_place(site, victims)
-    at(site, 0)
-    for _ in range(3):
-        done = site.run(*printed(site))
-        assert b"they may still be damaged" in done.stderr and b"folder accept" not in done.stdout, done
-        assert files(site).items() >= OLD.items()
-    site.knarr("restore", site.path("source"), "--at", "190min", "--overwrite")
-    assert files(site) == before
-    stays_ok(site)
-
-
-@pytest.mark.slow
-def test_an_alarm_that_waits_for_a_few_young_files_says_how_they_come_back(site):
-    young = dict(list(NEW.items())[:8])
-    morning(site)
-    at(site, 500)
-    edit(site, "notes/0")
-    at(site, 300)
-    make(site, young)
-    for step in range(4):
-        at(site, 80 - 10 * step)
-        encrypt_in_place(site, [*list(OLD)[step::4], *(young if step == 2 else ())])
-    at(site, 0)
-    site.knarr(*printed(site))
-    done = site.run(*printed(site))
-    assert b"and only them" in done.stderr and b"folder accept" not in done.stdout, done
-    site.knarr("restore", site.path("source/new"), "--at", "90min", "--overwrite")
-    assert files(site) == {**NOTES, **OLD, **young}
-    stays_ok(site)
-
-
-@pytest.mark.slow
-def test_the_advice_about_rewritten_ransom_notes_leads_to_ok(site):
-    """Such a note looks like a file that the user has added, and the attacker has overwritten."""
-    notes = ["old/read me %d" % number for number in range(20)]
-    morning(site)
-    at(site, 50)
-    encrypt_in_place(site, OLD)
-    edit(site, *notes)
-    at(site, 40)
-    edit(site, *notes)
-    at(site, 0)
-    words = printed(site)
-    done = site.run(*words)
-    has(done.stderr.decode(), "Delete those that are an attacker's, such as ransom notes")
-    remove(site, *notes)
-    site.in_sync()
-    accept_as_advised(site, words)
-    assert files(site) == {**NOTES, **OLD}
-
-
-@pytest.mark.slow
-def test_young_files_that_come_back_after_a_slow_attack_raise_no_new_alarm(site):
-    """The attack's largest step hits no young file, so the alarm ends before they are back."""
-    morning(site)
-    at(site, 500)
-    edit(site, "notes/0")
-    at(site, 300)
-    make(site, NEW)
-    before = files(site)
-    steps = [list(NEW)[step::5] for step in range(5)] + [list(OLD)[step::4] for step in range(4)]
-    for step, victims in enumerate(steps):
-        at(site, 100 - 10 * step)
-        encrypt_in_place(site, victims)
-    at(site, 0)
-    assert b"they may still be damaged" in site.run(*printed(site)).stderr
-    await_ok(site)
-    for directory in "source/notes", "source":  # the edit that comes back first is a loss of its own
-        site.knarr("restore", site.path(directory), "--at", "110min", "--overwrite")
-        site.in_sync()
-    assert files(site) == before
-    stays_ok(site)
-
-
-@pytest.mark.slow
-def test_the_undo_of_a_second_attack_does_not_bring_the_first_back(site):
-    morning(site)
-    at(site, 50)
-    encrypt_in_place(site, OLD)
-    at(site, 40)
-    make(site, NEW)
-    at(site, 30)
-    encrypt_in_place(site, NEW)
-    at(site, 0)
-    for _ in range(2):
-        done = site.run(*printed(site))
-        assert b"and only them" in done.stderr and files(site).items() >= OLD.items(), done
-    site.knarr("restore", site.path("source/new"), "--at", "35min", "--overwrite")
-    assert files(site) == {**NOTES, **OLD, **NEW}
-    stays_ok(site)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
-def test_an_attack_goes_on_across_a_restart_and_while_nobody_watches(site, how):
-    before = working_day(site)
-    encrypt_in_place(site, list(NEW)[:6] + list(OLD)[:6])
-    site.stop(how)
-    make(site, {name: b"pay for " + name.encode() for name in {**NEW, **OLD}})
-    site.start()
-    words = printed(site)
-    restart(site, how)
-    assert printed(site) == words
-    undo(site, before, overwrites=True)
+    follow(site, {**OLD, **NEW}, rounds=2)
 
 
 @pytest.mark.slow
 def test_an_attack_that_pauses_before_the_alarm_is_undone_from_its_start(site):
-    photos = {"%d.jpg" % number: b"%d" % number for number in range(150)}
+    photos = numbered("photos", 150)
     make(site, photos)
     morning(site)
     at(site, 10)
@@ -449,66 +316,70 @@ def test_an_attack_that_pauses_before_the_alarm_is_undone_from_its_start(site):
 
 
 @pytest.mark.slow
-def test_a_second_accident_during_the_alarm_gets_its_own_undo(site):
+@pytest.mark.parametrize("attack", [encrypt_in_place, encrypt_and_rename])
+def test_an_attack_on_only_todays_files_is_a_loss_but_their_removal_is_not(site, attack):
+    before = working_day(site)
+    attack(site, NEW)
+    follow(site, before)
+    clocks.set_clock(site, "+5m")
+    remove(site, "new")
+    stays_ok(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("minutes_later", [0, 5])
+@pytest.mark.parametrize("attack", [encrypt_in_place, encrypt_and_rename])
+def test_a_second_pass_of_an_attack_gets_no_undo_that_brings_the_first_back(site, attack, minutes_later):
     morning(site)
-    at(site, 500)
-    remove(site, "old")
-    printed(site)
-    at(site, 300)
-    make(site, NEW)
-    at(site, 0)
-    encrypt_in_place(site, NEW)
-    first = printed(site)
-    site.run(*first)
-    until(lambda: printed(site) != first, "the command for the first accident")
-    undo(site, {**NOTES, **OLD, **NEW}, overwrites=False)
-
-
-@pytest.mark.slow
-def test_an_alarm_of_version_1_0_keeps_its_time_and_ends(site):
-    watching(site, OLD)
-    encrypt_in_place(site, OLD)
+    at(site, 10)
+    attack(site, OLD)
     words = printed(site)
-    site.stop()
-    with sqlite3.connect(site.path("data/.knarr/catalog.db")) as catalog:
-        assert catalog.execute("DELETE FROM number WHERE name GLOB 'folder:day-*' OR name GLOB 'folder:dated:*' OR "
-                               "name GLOB 'folder:latest-*' OR name GLOB 'folder:worst-*'").rowcount > 0
-    catalog.close()
-    site.start()
-    assert printed(site) == words
-    undo(site, OLD, overwrites=True)
-
-
-def with_folder(rig, name, conf):
-    conf["storage"]["agfs"]["knarr"].update(folder(rig.site, external=True), checkpoint_interval_ms=100)
+    at(site, 10 - minutes_later)
+    edit(site, *(name for name in files(site) if name.startswith("old")))
+    assert undos(site) == [words]
+    follow(site, OLD)
 
 
 @pytest.mark.slow
-@in_cluster(with_worker, with_folder)
-def test_the_alarm_outlives_a_failover_and_ends_after_the_undo(rig):
-    site = rig.site
-    make(site, OLD)
-    rig.start_worker(keep_days=30)
-    rig.await_complete()
-    with rig.net.inside("out"):
-        site.start_client("folder", "watch", "source")
-    until(lambda: not problems(rig), "the folder is watched")
-    rig.knarr("wait")
-    remove(site, *list(OLD)[:20])
-    make(site, {name: b"pay for " + name.encode() for name in list(OLD)[20:]})
-    remedy = expect(rig, "folder_lost_files", URI, "40 files")
-    has(remedy, "on the folder's machine")
-    rig.knarr("wait")
-    leader = rig.leader()
-    rig.stop(leader, how=signal.SIGKILL)
-    until(lambda: rig.leader() not in (None, leader), "the failover")
-    rig.start_node(leader)
-    until(lambda: rig.run("write", "probe", "--content", "x", "--wait").returncode == 0, "the worker is back")
-    until(lambda: problems(rig) == ["folder_lost_files"], "only the alarm is left")
-    assert expect(rig, "folder_lost_files", URI) == remedy
-    rig.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", remedy)[1]))
-    assert files(site) == OLD
-    ends_ok(rig)
+def test_an_attack_right_after_the_undo_raises_the_alarm_again(site):
+    morning(site)
+    at(site, 0)
+    for _ in range(2):
+        edit(site, *OLD)
+        undo(site, OLD, overwrites=True)
+
+
+@pytest.mark.parametrize("are_old, by_hand", [(True, False), pytest.param(False, True, marks=pytest.mark.slow)])
+def test_an_undo_that_goes_on_with_duplicates_is_no_second_attack(site, are_old, by_hand):
+    copies = {"album/" + name: content for name, content in OLD.items()}
+    make(site, copies if are_old else {})
+    morning(site)
+    at(site, 300)
+    make(site, copies)
+    at(site, 10)
+    before = files(site)
+    encrypt_in_place(site, [*OLD, *copies])
+    words = printed(site)
+    assert words[1] == site.path("source")
+    at(site, 0)
+    make(site, copies)
+    stays_ok(site)
+    if by_hand:
+        make(site, OLD)
+    else:
+        site.knarr(*words)
+    stays_ok(site)
+    assert files(site) == before
+
+
+@pytest.mark.slow
+def test_the_removal_of_all_copies_of_a_content_brings_each_back(site):
+    make(site, {"album/" + name: content for name, content in OLD.items()})
+    morning(site)
+    at(site, 0)
+    before = files(site)
+    remove(site, "album", "old")
+    undo(site, before, overwrites=False)
 
 
 # ---- attacks that rename
@@ -546,27 +417,6 @@ def test_the_undo_goes_back_before_a_long_run_of_renames(site, encrypt_files, ha
 
 
 @pytest.mark.slow
-def test_an_attack_that_renames_and_encrypts_in_turns_is_one_burst(site):
-    before = working_day(site)
-    seconds_ago = 5000
-    for victims in list(NEW), list(OLD)[:24], list(OLD)[24:]:
-        seconds_ago = rename_slowly(site, victims, seconds_ago)
-        encrypt_in_place(site, [name + ".locked" for name in victims])
-    undo(site, before, overwrites=False)
-
-
-@pytest.mark.slow
-def test_the_undo_of_renames_keeps_what_was_saved_a_moment_before(site):
-    morning(site)
-    clocks.set_clock(site, "-20")
-    edit(site, "old/0.jpg")
-    before = files(site)
-    at(site, 0)
-    rename_and_encrypt(site, OLD)
-    undo(site, before, overwrites=False)
-
-
-@pytest.mark.slow
 def test_renames_before_a_pause_are_the_users_work(site):
     morning(site)
     rename_slowly(site, list(OLD), 1000)
@@ -592,13 +442,7 @@ def test_an_editor_that_saves_by_renaming_does_not_make_the_day_one_run_of_renam
 
 # ---- an alarm that nobody answers
 
-JUNK = {"junk/%d" % number: b"junk %d" % number for number in range(60)}
-
-
-def undos(site):
-    site.in_sync()
-    await_finding(site, "were removed or replaced")
-    return [shlex.split(line) for line in re.findall(r"knarr (restore .*?) ; ", check(site))]
+JUNK = numbered("junk", 60)
 
 
 def clear_out_and_work(site):
@@ -616,53 +460,31 @@ def clear_out_and_work(site):
     return old, files(site)
 
 
-def has_files(site, expected):
-    return files(site).items() >= expected.items()
-
-
-@pytest.mark.parametrize("attack, overwrites", [
-    (encrypt_in_place, True),
-    *(pytest.param(*row, marks=pytest.mark.slow) for row in
-      [(encrypt_beside, False), (rename_and_encrypt, False), (encrypt_and_rename, True), (remove_and_create, True)])])
-def test_an_attack_gets_its_own_time_during_an_unanswered_alarm(site, attack, overwrites):
+@pytest.mark.parametrize("attack", [encrypt_in_place, *(pytest.param(attack, marks=pytest.mark.slow) for attack in [encrypt_beside, rename_and_encrypt])])
+def test_an_attack_gets_its_own_undo_during_an_unanswered_alarm(site, attack):
     old, before = clear_out_and_work(site)
     attack(site, before)
     first, second = undos(site)
-    assert second == old and "--overwrite" not in old and ("--overwrite" in first) == overwrites, first
-    refusal = site.refused("backup", "prune", "b1", "--versions-before", "300min", "--yes")
-    has(refusal, "holds these versions")
+    assert second == old and "--overwrite" not in old
     site.knarr(*first)
-    assert has_files(site, before) and not os.path.exists(site.path("source/junk"))
+    assert files(site).items() >= before.items() and not os.path.exists(site.path("source/junk"))
     assert undos(site) == [old]
-    undo(site, {**before, **JUNK}, overwrites=False)
+    follow(site, {**before, **JUNK})
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("attack", [encrypt_in_place, encrypt_and_rename])
-def test_the_undo_of_the_attack_stays_if_the_removed_files_come_back_first(site, attack):
-    old, before = clear_out_and_work(site)
-    restart(site)
-    site.in_sync()
-    attack(site, OLD)
-    restart(site, signal.SIGKILL)
-    first, _ = undos(site)
-    site.knarr(old[0], site.path("source/junk"), *old[2:])
-    assert undos(site) == [first]
-    undo(site, {**before, **JUNK}, overwrites=True)
-
-
-@pytest.mark.slow
-def test_an_attack_that_renames_and_keeps_the_times_is_no_undo_of_the_old_alarm(site):
-    old, _ = clear_out_and_work(site)
-    edit(site, "thesis")
-    before = files(site)
+def test_the_undo_of_an_earlier_attack_spares_what_the_later_undo_brings_back(site):
+    make(site, numbered("other", 30))
+    morning(site)
+    at(site, 50)
+    encrypt_in_place(site, [*list(OLD)[:20], *NOTES])
+    printed(site)
+    at(site, 40)
+    edit(site, *list(OLD)[20:30])
+    work = {name: files(site)[name] for name in list(OLD)[20:30]}
     at(site, 0)
-    for name in before:
-        rename(site, name, name + ".locked")
-    site.in_sync()
-    write_with_time(site, {name + ".locked": b"pay for " + name.encode() for name in before}, 1e9)
-    site.knarr(*printed(site))
-    assert has_files(site, before) and undos(site) == [old]
+    encrypt_in_place(site, [*work, *numbered("other", 30)])
+    follow(site, {**NOTES, **OLD, **numbered("other", 30), **work})
 
 
 @pytest.mark.slow
@@ -678,86 +500,105 @@ def test_a_folder_that_vanishes_during_an_unanswered_alarm_gets_its_latest_files
     assert undos(site) == [old]
 
 
-@pytest.mark.slow
-def test_after_an_attack_no_later_burst_gets_a_time(site):
-    _, before = clear_out_and_work(site)
-    encrypt_in_place(site, list(OLD)[:20])
-    commands = undos(site)
-    at(site, 0)
-    edit(site, *before)
-    assert undos(site) == commands
-    site.knarr(*commands[0])
-    assert has_files(site, before)
+# ---- the ledger
+
+
+def ledger_rows(site):
+    site.stop()
+    with contextlib.closing(sqlite3.connect(site.path("data/.knarr/catalog.db"))) as catalog:
+        count = catalog.execute("SELECT count(*) FROM loss").fetchone()[0]
+    site.start()
+    return count
 
 
 @pytest.mark.slow
-def test_a_small_attack_during_an_unanswered_alarm_is_undone_too(site):
-    others = {"other/%d" % number: b"other %d" % number for number in range(60)}
-    make(site, others)
-    old, before = clear_out_and_work(site)
-    encrypt_in_place(site, list(others)[:21])
-    site.knarr(*printed(site))
-    assert files(site) == before and undos(site) == [old]
+def test_files_that_are_rewritten_all_day_leave_few_losses_and_none_the_next_day(site):
+    morning(site)
+    for step in range(20):
+        at(site, 500 - 5 * step)
+        edit(site, "notes/0", "notes/1")
+    assert 2 <= ledger_rows(site) <= 6
+    clocks.set_clock(site, "+1d")
+    stays_ok(site)
+    assert ledger_rows(site) == 0
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("attack", [encrypt_in_place, encrypt_beside])
-def test_many_edits_that_are_no_large_loss_do_not_date_a_later_attack(site, attack):
-    others = {"other/%d" % number: b"other %d" % number for number in range(60)}
-    make(site, others)
-    old, _ = clear_out_and_work(site)
-    edit(site, *list(others)[:21])
+def test_a_folder_without_an_alarm_may_lose_its_files_until_it_gets_one_again(site):
+    watching(site, OLD)
+    has(site.knarr("folder", "add", "source", "--no-alarm"), "raises no new alarm")
+    edit(site, *OLD)
+    stays_ok(site)
+    site.knarr("folder", "add", "source", "--alarm")
+    stays_ok(site)
     before = files(site)
-    at(site, 0)
-    attack(site, before)
-    site.knarr(*printed(site))
-    assert has_files(site, before) and undos(site) == [old]
-    site.run(*old)
-    assert undos(site) == [] and has_files(site, {**before, **JUNK})
-    site.knarr(*shlex.split(re.search(r"knarr (folder accept \S+)", check(site))[1]), "--yes")
-    stays_ok(site)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("are_young, is_hit_again", [(False, False), (False, True), (True, False), (True, True)])
-def test_a_small_attack_keeps_the_alarm_after_the_undo_of_a_large_one(site, are_young, is_hit_again):
-    small = {"small/%d" % number: b"small %d" % number for number in range(21)}
-    make(site, {"other/%d" % number: b"other %d" % number for number in range(60)})
-    make(site, {} if are_young else small)
-    old, _ = clear_out_and_work(site)
-    make(site, small if are_young else {})
-    at(site, 80)
-    encrypt_in_place(site, small)
-    at(site, 50)
-    edit(site, "thesis")
-    before = {**files(site), **small}
-    at(site, 0)
-    edit(site, *(name for name in before if is_hit_again or name not in small))
-    restart(site)
-    site.knarr(*printed(site))
-    assert undos(site) == [old]
-    site.run(*old)
-    restart(site)
-    assert undos(site) == []
-    has(site.knarr(*shlex.split(re.search(r"knarr (versions .*?) ; ", check(site))[1])), "small/20")
-    site.knarr("restore", site.path("source/small"), *re.search(r"own paths, with (.*? --overwrite)", check(site))[1].split())
-    assert files(site) == {**before, **JUNK}
-    stays_ok(site)
-
-
-@pytest.mark.slow
-def test_an_attack_gets_its_own_time_after_two_clearings_out(site):
-    old, _ = clear_out_and_work(site)
     remove(site, "old")
-    at(site, 50)
-    make(site, NEW)
-    at(site, 0)
+    words = printed(site)
+    site.knarr("folder", "add", "source", "--no-alarm")
+    assert undos(site) == [words]
+    follow(site, before)
+    edit(site, *OLD)
+    stays_ok(site)
+
+
+# ---- restarts and acceptances
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_an_attack_goes_on_across_a_restart_and_while_nobody_watches(site, how):
+    before = working_day(site)
+    encrypt_in_place(site, list(NEW)[:6] + list(OLD)[:6])
+    site.stop(how)
+    make(site, {name: b"pay for " + name.encode() for name in {**NEW, **OLD}})
+    site.start()
+    words = printed(site)
+    restart(site, how)
+    assert printed(site) == words
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_encrypted_snapshot_survives_a_restart(site):
+    make(site, {**NOTES, **OLD})
+    encrypt(site, keeping(site), knarr=folder(site))
+    site.start()
+    site.in_sync()
+    await_ok(site)
     before = files(site)
-    encrypt_in_place(site, before)
-    first, second = undos(site)
-    site.knarr(*first)
-    assert second == old and files(site) == before
+    encrypt_in_place(site, list(OLD)[:15])
+    restart(site)
+    encrypt_in_place(site, list(OLD)[15:30])
+    undo(site, before, overwrites=True)
+
+
+@pytest.mark.slow
+def test_an_undo_that_is_replayed_after_a_crash_is_no_attack(site):
+    before = working_day(site)
+    encrypt_in_place(site, OLD)
+    words = printed(site)
+    clocks.set_clock(site, "+5m")
+    restart(site)
+    site.in_sync()
+    site.knarr(*words)
+    until(lambda: all(content_of(site.path("data/viking/default/resources/copy", name)) == OLD[name] for name in OLD), "the undo arrives")
+    restart(site, signal.SIGKILL)
+    stays_ok(site)
+    assert files(site) == before
+
+
+@pytest.mark.slow
+def test_an_accepted_loss_stays_accepted_after_a_crash(site):
+    """The catalog's commit follows a flush of the primary, which takes a while on a hard disk."""
+    watching(site, OLD)
+    remove(site, *OLD)
+    printed(site)
+    site.wrapper = ["strace", "-Df", "-o/dev/null", "-etrace=fsync,syncfs", "-einject=fsync,syncfs:delay_enter=200000"]
+    restart(site)  # saves the alarm
+    printed(site)
+    site.write("other", "not flushed yet")
     site.knarr("folder", "accept", "source", "--yes")
+    site.wrapper = []
+    restart(site, signal.SIGKILL)
     stays_ok(site)
 
 
@@ -783,6 +624,38 @@ def test_an_acceptance_covers_an_undo_that_the_watcher_has_not_sent_but_no_new_a
     start_watcher(site)
     until(lambda: site.run("wait").returncode == 0, "the watcher has sent the files")
     assert ("folder_lost_files" in problems(site)) == is_attacked_again
+
+
+def with_folder(rig, name, conf):
+    conf["storage"]["agfs"]["knarr"].update(folder(rig.site, external=True), checkpoint_interval_ms=100)
+
+
+@pytest.mark.slow
+@in_cluster(with_worker, with_folder)
+def test_the_alarm_outlives_a_failover_and_ends_after_the_undo(rig):
+    site = rig.site
+    make(site, OLD)
+    rig.start_worker(keep_days=30)
+    rig.await_complete()
+    with rig.net.inside("out"):
+        site.start_client("folder", "watch", "source")
+    until(lambda: not problems(rig), "the folder is watched")
+    rig.knarr("wait")
+    remove(site, *list(OLD)[:20])
+    make(site, {name: b"pay for " + name.encode() for name in list(OLD)[20:]})
+    remedy = expect(rig, "folder_lost_files", URI, "40 files")
+    has(remedy, "on the folder's machine")
+    rig.knarr("wait")
+    leader = rig.leader()
+    rig.stop(leader, how=signal.SIGKILL)
+    until(lambda: rig.leader() not in (None, leader), "the failover")
+    rig.start_node(leader)
+    until(lambda: rig.run("write", "probe", "--content", "x", "--wait").returncode == 0, "the worker is back")
+    until(lambda: problems(rig) == ["folder_lost_files"], "only the alarm is left")
+    assert expect(rig, "folder_lost_files", URI) == remedy
+    rig.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", remedy)[1]))
+    assert files(site) == OLD
+    ends_ok(rig)
 
 
 # ---- moves between two folders
@@ -832,7 +705,7 @@ def test_a_move_to_another_folder_is_no_loss_until_that_folder_loses_the_files(s
     at(site, 1800)
     shutil.rmtree(site.path("album/old"))
     words = printed(site)
-    assert words[1] == site.path("album") and problems(site) == ["folder_lost_files"], words
+    assert words[1] == site.path("album/old") and problems(site) == ["folder_lost_files"], words
     site.knarr(*words)
     assert content_of(site.path("album/old/0.jpg")) == OLD["old/0.jpg"]
     stays_ok(site)
@@ -953,33 +826,15 @@ def test_the_removal_of_a_grown_logs_copy_is_no_loss(site):
 
 
 @pytest.mark.slow
-def test_an_undo_that_may_lack_files_does_not_advise_to_end_the_alarm(site):
-    morning(site)
-    at(site, 300)
-    site.knarr("backup", "pause", "b1")
-    make(site, NEW)
-    until(lambda: all(site.run("stat", URI + "/" + name).returncode == 0 for name in NEW), "the primary has the new files")
-    clocks.set_clock(site, "+0")
-    make(site, {name: b"pay for " + name.encode() for name in {**NEW, **OLD}})
-    await_finding(site, "%d files were removed or replaced" % (len(NEW) + len(OLD)))
-    site.knarr("backup", "resume", "b1")
-    words = printed(site)
-    for _ in range(2):
-        done = site.run(*words)
-        site.in_sync()
-    assert done.returncode == 1 and b"folder accept" not in done.stdout
-
-
-@pytest.mark.slow
-def test_logs_that_grow_before_the_watcher_sees_them_back_get_a_way_out(site):
+def test_logs_that_grow_before_the_watcher_sees_them_back_can_be_accepted(site):
     logs = {"%d.log" % number: b"%d" % number for number in range(30)}
     watching(site, logs)
     remove(site, *logs)
-    words = printed(site)
+    printed(site)
     with stopped(site):
         make(site, {name: content + b" and more" for name, content in logs.items()})
     site.in_sync()
-    accept_as_advised(site, words)
+    accept(site)
 
 
 def test_longer_files_with_another_start_are_lost(site):
@@ -1025,118 +880,3 @@ def test_a_promotion_goes_on_if_another_backup_has_the_versions_and_warns_after_
     site.stop()
     shutil.rmtree(site.path("data"))
     has(site.run("promote", "b1").stdout.decode(), "may be their last good copies", "knarr recover")
-
-
-@pytest.mark.slow
-def test_an_attack_that_keeps_the_times_of_todays_files_is_not_taken_for_an_undo(site):
-    """The pictures have their camera's time, and arrive during the day's only edit."""
-    morning(site)
-    at(site, 500)
-    edit(site, "notes/0")
-    write_with_time(site, dict(list(NEW.items())[:3]), 1e9)
-    at(site, 0)
-    before = files(site)
-    write_with_time(site, {name: b"pay for " + name.encode() for name in list(NEW)[:3]}, 1e9)
-    encrypt_in_place(site, OLD)
-    undo(site, before, overwrites=True)
-
-
-@pytest.mark.slow
-def test_a_slow_attack_that_keeps_the_times_is_no_undo_once_the_alarm_rings(site):
-    morning(site)
-    for step in range(5):
-        at(site, 400 - 10 * step)
-        write_with_time(site, {name: b"pay for " + name.encode() for name in list(OLD)[8 * step:8 * step + 8]}, 1e9)
-        if step == 2:
-            printed(site)
-    at(site, 0)
-    await_finding(site, "40 files were removed or replaced")
-    undo(site, {**NOTES, **OLD}, overwrites=True)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
-def test_a_second_pass_of_an_attack_that_keeps_the_times_is_no_undo(site, how):
-    morning(site)
-    at(site, 300)
-    write_with_time(site, NEW, 1e9)
-    at(site, 0)
-    before = files(site)
-    for text in b"pay for ", b"pay more for ":
-        write_with_time(site, {name: text + name.encode() for name in NEW}, 1e9)
-        printed(site)
-    restart(site, how)
-    undo(site, before, overwrites=True)
-
-
-@pytest.mark.slow
-def test_an_alarm_that_counts_the_attacks_own_files_gets_a_way_out(site):
-    morning(site)
-    at(site, 300)
-    make(site, NEW)
-    at(site, 0)
-    encrypt_in_place(site, NEW)
-    for name in NEW:
-        os.chmod(site.path("source", name), 0o600)
-    site.in_sync()
-    edit(site, *NEW)
-    words = printed(site)
-    site.knarr(*words)
-    site.in_sync()
-    accept_as_advised(site, words)
-
-
-@pytest.mark.slow
-def test_the_alarm_ends_although_the_cameras_clock_is_ahead(site):
-    morning(site)
-    at(site, 60)
-    write_with_time(site, NEW, time.time() + 7200)
-    at(site, 0)
-    before = files(site)
-    encrypt_in_place(site, {**OLD, **NEW})
-    undo(site, before, overwrites=True)
-
-
-@pytest.mark.slow
-def test_an_encrypted_snapshot_survives_a_restart(site):
-    make(site, {**NOTES, **OLD})
-    encrypt(site, keeping(site), knarr=folder(site))
-    site.start()
-    site.in_sync()
-    await_ok(site)
-    before = files(site)
-    encrypt_in_place(site, list(OLD)[:15])
-    restart(site)
-    encrypt_in_place(site, list(OLD)[15:30])
-    undo(site, before, overwrites=True)
-
-
-@pytest.mark.slow
-def test_an_undo_that_is_replayed_after_a_crash_is_no_attack(site):
-    before = working_day(site)
-    encrypt_in_place(site, OLD)
-    words = printed(site)
-    clocks.set_clock(site, "+5m")
-    restart(site)
-    site.in_sync()
-    site.knarr(*words)
-    until(lambda: all(content_of(site.path("data/viking/default/resources/copy", name)) == OLD[name] for name in OLD), "the undo arrives")
-    restart(site, signal.SIGKILL)
-    stays_ok(site)
-    assert files(site) == before
-
-
-@pytest.mark.slow
-def test_an_accepted_loss_stays_accepted_after_a_crash(site):
-    """The catalog's commit follows a flush of the primary, which takes a while on a hard disk."""
-    watching(site, OLD)
-    remove(site, *OLD)
-    printed(site)
-    site.wrapper = ["strace", "-Df", "-o/dev/null", "-etrace=fsync,syncfs", "-einject=fsync,syncfs:delay_enter=200000"]
-    restart(site)  # saves the alarm
-    printed(site)
-    site.write("other", "not flushed yet")
-    site.knarr("folder", "accept", "source", "--yes")
-    site.wrapper = []
-    restart(site, signal.SIGKILL)
-    stays_ok(site)

@@ -157,23 +157,21 @@ def test_a_full_backup_without_an_alarm_reaches_ok_through_the_preview(site, how
 
 
 @pytest.mark.parametrize("how", ["disk", WORKER])
-def test_the_refusal_prints_the_latest_time_and_other_versions_can_go(site, how):
+def test_an_alarm_holds_all_versions_of_its_folder_and_no_others(site, how):
     prune = begin(site, how)
     for content in "older", "old":
         site.write("notes", content, "--wait")
-    written = int(time.time())
-    until(lambda: time.time() > written + 1, "the next second, since the refusal rounds its time down")
+    before = time.time_ns()
     attack(site)
     site.write("notes", "new")
     site.in_sync()
     site.stop(signal.SIGKILL)
     site.start()
     site.in_sync()
-    latest = re.search(r"latest time that the alarm allows is ([-\d]+T[:\d]+[-+]\d+)", run(site, prune + "0s --yes", code=1))[1]
+    has(run(site, prune + "%d --yes" % before, code=1), HELD)
     has(run(site, prune + "0s --yes %s/1.jpg" % URI, code=1), HELD)
-    has(site.refused("backup", "prune", "far", "--versions-before", "0s"), HELD, URI, latest)
-    has(run(site, prune + latest + " --yes"), "removed up to 5 ")
-    has(run(site, prune + "0s --yes %snotes" % ROOT), "removed up to 3 ")
+    has(site.refused("backup", "prune", "far", "--versions-before", "0s"), HELD, URI)
+    has(run(site, prune + "0s --yes %snotes" % ROOT), "removed up to 8 ")
     undo(site)
 
 
