@@ -322,7 +322,35 @@ past_may_replace(struct knarr *knarr, const char *uri, const char *local_path,
     return false;
 }
 
+static bool
+note_existing(void *exists, const struct earlier_entry *found)
+{
+    *(bool *) exists = found->exists;
+    return !found->exists;
+}
+
+/*
+ * Return true if an absent path with a gap was a directory, because something below it existed. The
+ * primary remembers the files that a folder has lost, but not their directories.
+ */
+static bool
+is_missed_directory(struct knarr *knarr, const struct earlier_entry *found)
+{
+    struct knarr_result result;
+    bool exists = false;
+
+    if (found->exists || !found->has_gap)
+        return false;
+    earlier_list(knarr,
+        &(struct earlier_listing){ past.time, found->path, SCOPE_TREE, note_existing,
+            .context = &exists },
+        &result);
+    knarr_result_clear(&result);
+    return exists;
+}
+
 struct visitor {
+    struct knarr *knarr;
     bool (*visit)(void *context, const struct earlier_entry *);
     void *context;
 };
@@ -332,11 +360,17 @@ note_gap_and_visit(void *context, const struct earlier_entry *found)
 {
     const struct visitor *self = context;
     const char *uri = found->entry.uri;
+    struct earlier_entry directory = *found;
 
     if (!*uri)
         return true;
     if (found->has_gap)
         past_note_gap(watched_path_name(uri).text);
+    if (is_missed_directory(self->knarr, found)) {
+        directory.exists = directory.entry.is_directory = true;
+        directory.entry.mode = S_IRWXU;
+        found = &directory;
+    }
     return !found->exists || self->visit(self->context, found);
 }
 
@@ -347,7 +381,7 @@ past_visit(struct knarr *knarr, const char *path, enum history_scope scope,
     struct knarr_result *result)
 {
     struct earlier_listing listing = { past.time, path, scope, note_gap_and_visit, note_failure,
-        .context = &(struct visitor){ visit, context } };
+        .context = &(struct visitor){ knarr, visit, context } };
 
     earlier_list(knarr, &listing, result);
     note_uncertainty(&listing, result);

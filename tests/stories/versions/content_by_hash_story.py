@@ -12,18 +12,18 @@ import pytest
 from support import ROOT, backup, content_of, has, same, tree, until
 from support.damage import ask
 from support.encryption import configure
-from support.folders import folder, keeping, remove, rename, stopped
+from support.folders import await_finding, folder, keeping, remove, rename, stopped
 from support.manifest import ITEM
 from support.metadata import Client
 from support.placeholders import photo
 from support.trees import URI, make
-from support.versions import now, versions
+from support.versions import deleted, now, versions
 
 PHOTOS = {"2023/a.jpg": photo(1), "2023/b.jpg": photo(2, 2_500_000), "2023/deep/c.txt": b"small", "other/d.jpg": photo(3)}
 IN_ROME = {name.removeprefix("2023/"): content for name, content in PHOTOS.items() if name.startswith("2023/")}
 TOP = "/default/resources/" + URI.removeprefix(ROOT)
 AT_TIME, ALL = 0, 2
-ROW, BACKUPS, HAS_GAP, HAS_HASH = 8, 9, 10, 12  # in a PAST_ENTRY
+ROW, HAS_GAP, HAS_HASH, IS_AWAITED = 8, 10, 12, 15  # in a PAST_ENTRY
 
 
 def begin(site, encrypts=False, files=PHOTOS, **more):
@@ -135,16 +135,27 @@ def test_a_directory_that_was_renamed_unseen_comes_back_under_its_new_name(site,
     for name, content in IN_ROME.items():
         done = site.run("cat", URI + "/Rome/" + name, "--at", at)
         assert (done.returncode, done.stdout, done.stderr) == (0, content, b""), (name, done.stderr)
-        same([(v["size"], v["backups"]) for v in versions(site, URI + "/Rome/" + name)][1:], [(len(content), ["b1"])])
+        same([(v["size"], v["backup"]) for v in versions(site, URI + "/Rome/" + name)][1:], [(len(content), "b1")])
         for guess, is_right in (content, 1), (b"other", 0):
             [entry] = past(site, TOP + "/Rome/" + name, at_ns, hash=hashlib.sha256(guess).digest())
             same((entry[HAS_HASH], entry[HAS_GAP]), (is_right, 0), name)
-    site.knarr("get", "-r", URI + "/Rome", site.path("out"), "--at", at)
+    doubts = int(accident == "remove")  # nobody knows the modes of the removed directories
+    site.knarr("get", "-r", URI + "/Rome", site.path("out"), "--at", at, code=doubts)
     assert files(site.path("out")) == IN_ROME
     for only in {"backup": "b1"}, {"is_consistent": 1}:
         assert not any(entry[HAS_HASH] for entry in past(site, TOP + "/Rome/a.jpg", at_ns, hash=hashlib.sha256(photo(1)).digest(), **only))
-    site.knarr("restore", site.path("source/Rome"), "--at", at, "--overwrite")
-    assert files(site.path("source/Rome")) == IN_ROME
+    done = site.run("restore", site.path("source/Rome"), "--at", at, "--overwrite")
+    assert done.returncode <= doubts and files(site.path("source/Rome")) == IN_ROME, done.stderr
+
+
+def test_files_that_were_renamed_and_removed_unseen_are_listed_as_deleted(site):
+    begin(site)
+    rename_unseen(site)
+    remove(site, "Rome")
+    await_seen(site)
+    resume(site)
+    read = {path.partition("/Rome/")[2]: site.run("cat", path, "--at", at).stdout for path, at in deleted(site, URI + "/Rome").items()}
+    assert {name: read.get(name) for name in IN_ROME} == IN_ROME
 
 
 @pytest.mark.parametrize("encrypts", (False, True))
@@ -166,15 +177,35 @@ def test_a_copy_with_another_time_is_found_at_any_size(site, encrypts):
 def test_a_lost_row_without_content_leaves_the_older_version_with_a_gap(site):
     begin(site)
     site.knarr("backup", "pause", "b1")
-    make(site, {"2023/a.jpg": b"an edit that no backup gets"})
+    with open(site.path("source/2023/a.jpg"), "ab") as file:
+        file.write(b"an addition that no backup gets")
     await_seen(site)
     at = now()
     overwrite(site, ["2023/a.jpg"])
     resume(site)
-    same([v["backups"] for v in versions(site, URI + "/2023/a.jpg")], [["b1"], [], ["b1"]])
+    same([v["backup"] for v in versions(site, URI + "/2023/a.jpg")], ["b1", "", "b1"])
     done = site.run("cat", URI + "/2023/a.jpg", "--at", at)
     assert done.stdout == PHOTOS["2023/a.jpg"]
     has(done.stderr.decode(), "may have had a version")
+
+
+def test_a_listing_tells_which_paths_an_alarm_waits_for(site):
+    def awaited(**more):
+        return sorted({entry[1] for entry in past(site, TOP, at_ns, scope=2, **more) if any(entry[IS_AWAITED:][:1])})
+
+    victims = {"hit/%02d" % n: photo(n, 1000) for n in range(30)}
+    begin(site, files={**victims, "spared": b"stays"})
+    at_ns = time.time_ns()
+    same(awaited(), [])
+    time.sleep(1)  # a backup keeps the point at the end of each second
+    overwrite(site, victims)
+    site.in_sync()
+    await_finding(site, "were removed or replaced")
+    for more in {}, {"rows": ALL}, {"backup": "b1"}, {"is_consistent": 1}:
+        same(awaited(**more), [TOP + "/" + name for name in victims], more)
+    make(site, {"hit/00": victims.pop("hit/00")})
+    await_seen(site)
+    same(awaited(), [TOP + "/" + name for name in victims])
 
 
 def test_lost_rows_fill_several_pages(site):
@@ -244,7 +275,7 @@ def test_a_forged_row_gives_nothing_and_reveals_nothing(site, encrypts, is_lost_
     [entry] = past(site, mine, at_ns)
     assert read_past(site, mine, entry[ROW]) == photo(1)
 
-    for borrowed in [], ["mtime_ns"], ["mtime_ns", "seq", "changed_ns", "position", "arrival"]:
+    for borrowed in [], ["mtime_ns"], ["mtime_ns", "seq", "changed_ns", "position"]:
         for path in mine, TOP + "/never":
             fields = {"path": path, **{name: theirs[name] for name in borrowed}}
             answers = [read_past(site, path, entry[ROW], hash=hash, **fields)
