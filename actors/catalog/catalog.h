@@ -256,6 +256,9 @@ void catalog_brief_rows_after(struct catalog *, uint64_t position, catalog_follo
 void catalog_brief_rows_below(struct catalog *, const char *path, uint64_t position,
     catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
+/* Return true if a file below `path` had its last change before `first_ns`, or after `last_ns`. */
+bool catalog_has_file_outside(struct catalog *, const char *path, uint64_t first_ns,
+    uint64_t last_ns);
 bool catalog_has_uncertain(struct catalog *);
 bool catalog_has_uncertain_below(struct catalog *, const char *path);
 /* Return true if a path below exists, whatever becomes of the uncertain rows. */

@@ -407,6 +407,21 @@ catalog_tombstones(struct catalog *self, const char *below, catalog_follow *each
 }
 
 bool
+catalog_has_file_outside(struct catalog *self, const char *path, uint64_t first_ns,
+    uint64_t last_ns)
+{
+    sqlite3_stmt *statement = catalog_begin(self, FILE_OUTSIDE);
+    struct catalog_range range;
+    bool is_found;
+
+    catalog_bind_below(statement, 1, &range, path, "");
+    catalog_bind_number(statement, 3, first_ns);
+    catalog_bind_number(statement, 4, last_ns);
+    is_found = catalog_step(statement);
+    return catalog_end_or_break(self, statement) && is_found;
+}
+
+bool
 catalog_has_uncertain(struct catalog *self)
 {
     sqlite3_stmt *statement = catalog_begin(self, FILE_UNCERTAIN);

@@ -45,6 +45,7 @@ own_work(struct journal *self)
     due = earlier(due, config_apply_work(self));
     due = earlier(due, inspection_work(self));
     due = earlier(due, polls_answer(self));
+    due = earlier(due, folder_refills_work(self));
     due = earlier(due, folder_alarms_work(self));
     due = earlier(due, primary_watch_lifecycle(self));
     return earlier(due, scans_work(self));
@@ -223,6 +224,7 @@ static const struct handler handlers[] = {
     { SERVICE_STATE, on_service_state },
     { MEASURE, on_measure_journal },
     { LIST_PAST, on_past_listing },
+    { PAGE_RESPONSE, on_refill_page },
     { READ_PAST, on_past_read },
     { SET_ASIDE, on_aside_request },
     { ROUTE, on_route },

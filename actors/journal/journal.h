@@ -11,6 +11,7 @@
  *               STAGE DATA UNSTAGE PRUNE_VERSIONS     from the router
  *               FOLLOW PROGRESS RESEND                from the backups
  *               LOCATE INSPECTED, content             from the reader
+ *               PAGE_RESPONSE                         from the verifier
  *               WORKER_CONNECTED                      from the hub
  *               RECONFIGURE                           from the supervisor; see reload.h
  *               PROMOTE CATCH_UP                      see promotion.h

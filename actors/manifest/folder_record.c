@@ -2,13 +2,22 @@
 
 #include "base/names/path.h"
 
+/* A backup may be hostile, and `below` becomes part of a printed command. */
+static bool
+has_valid_paths(const struct message *m)
+{
+    if (m->tag == FOLDER_HOME)
+        return !path_flaw(m->folder_home.path);
+    return !path_flaw(m->alarm.path) && (m->alarm.below.length == 0 || !path_flaw(m->alarm.below));
+}
+
 static bool
 take_next(struct view *packed, enum message_tag tag, struct message *next)
 {
     struct view rest = *packed;
 
     if (rest.length == 0 || !message_next(&rest, next) || next->tag != tag ||
-        path_flaw(tag == FOLDER_ALARM ? next->alarm.path : next->folder_home.path))
+        !has_valid_paths(next))
         return false;
     *packed = rest;
     return true;
@@ -127,6 +136,8 @@ alarm_cut_at(struct message_alarm *alarm, uint64_t at_ns)
         return false;
     alarm->undo_ns = alarm->earlier_ns;
     alarm->end_ns = at_ns;
+    alarm->work_ns = alarm->undo_ns;
+    alarm->below = view_of("");
     alarm->earlier_ns = 0;
     alarm->overwrites = false;
     return true;

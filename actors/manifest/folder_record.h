@@ -25,6 +25,9 @@
 constexpr size_t FOLDER_FILE_BYTES = 4096;
 constexpr size_t FOLDER_FILE_BYTES_MAX = 1 << 20;
 
+/* A loss that takes longer is mixed with the user's work, so its `work_ns` is its `undo_ns`. */
+constexpr uint64_t QUICK_LOSS_NS = UINT64_C(3'600'000'000'000);
+
 struct folder_record {
     struct message_folder_record head; /* zeros: there is no record */
     struct view alarms, homes;         /* packed */

@@ -602,6 +602,8 @@ remedy_for_versions(const struct folder_facts *folder)
 static char *
 remedy_for_trouble(const struct folder_facts *folder)
 {
+    if (folder->lost > 0 && folder->lacks_files && folder->code != HEALTH_FOLDER_COMPARING)
+        return loss_remedy(folder); /* a plain restore would bring back only the damage */
     if (!folder->has_outgrown_primary)
         return NULL;
     return memory_print("free some space on the primary's disk. Or keep the folder's large files "
@@ -728,6 +730,21 @@ assess_folder(const struct folder_facts *folder, struct health *health)
 }
 
 static void
+assess_unwatched_alarm(const struct health_facts *facts, struct health *health)
+{
+    const char *uri = facts->unwatched_alarm;
+
+    if (uri)
+        add_for_folder(health, &(struct folder_facts){ .uri = uri, .directory = uri },
+            HEALTH_FOLDER_LOST_FILES,
+            memory_print("create the folder's directory if it is gone, and add it again with its "
+                         "excludes: " CMD "knarr folder add DIRECTORY %s" CMD_END
+                         ". The status then shows how to undo the loss, or to accept it",
+                shell_word(uri).text),
+            "it had lost many files before the recovery, and is not watched now");
+}
+
+static void
 assess_snapshots(const struct health_facts *facts, struct health *health)
 {
     if (facts->are_snapshots_silent)
@@ -755,6 +772,7 @@ health_assess(const struct health_facts *facts)
         assess_folder(&facts->folders[i], &health);
         assess_excludes(&facts->folders[i], i, &health);
     }
+    assess_unwatched_alarm(facts, &health);
     for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */
         assess_place(&facts->places[i], &health);
     assess_snapshots(facts, &health);

@@ -107,8 +107,9 @@ struct folder_facts {
     const char *incomplete_path; /* one of them, below the folder */
     const char *busy_path;       /* a backup cannot read it before it changes again; or NULL */
     uint64_t lost; /* files that were removed or overwritten in one large loss; or 0 */
-    const struct loss_plan *loss;  /* what is left to do about that; see loss.h */
-    bool has_vanished_since;       /* the folder was in sync after that loss, and now lacks files */
+    const struct loss_plan *loss; /* what is left to do about that; see loss.h */
+    bool lacks_files;    /* with that loss: the folder is missing, or may lack files of its copy */
+    bool has_later_work; /* with `lacks_files`: the copy has files from after the loss */
     struct file_facts only_copies; /* that neither the primary nor a backup has */
     /* A name or pattern of files whose versions no backup keeps; or NULL. */
     const char *without_versions;
@@ -172,6 +173,7 @@ struct health_facts {
     size_t place_count;
     const struct folder_facts *folders;
     size_t folder_count;
+    const char *unwatched_alarm; /* the URI of a copy whose folder the settings lack; or NULL */
     /* The program that takes snapshots of OpenViking's index does not report. */
     bool are_snapshots_silent;
     const char *snapshot_failure; /* or "" */

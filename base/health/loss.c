@@ -145,6 +145,13 @@ shares_command(const struct loss_plan *plan, size_t index)
         !step[1].is_undo && step[1].at_ns == step->at_ns && step[1].overwrites == step->overwrites;
 }
 
+/* Return true if an undo of the whole folder also brings back all that the folder lacks. */
+static bool
+needs_only_undo(const struct folder_facts *folder)
+{
+    return folder->lacks_files && !folder->has_later_work && folder->loss->steps[0].is_undo;
+}
+
 /* Add the command that begins with this step. Returns the index of the next step. */
 static size_t
 add_command(struct bytes *text, const struct folder_facts *folder, size_t index)
@@ -154,7 +161,8 @@ add_command(struct bytes *text, const struct folder_facts *folder, size_t index)
     char time[MOMENT_BYTES];
 
     for (bool goes_on = true; goes_on; index++) {
-        const char *below = folder->loss->steps[index].path;
+        const char *below =
+            index == 0 && needs_only_undo(folder) ? "" : folder->loss->steps[index].path;
         AUTO_FREE char *path =
             memory_print("%s%s", *below && !folder->directory[1] ? "" : folder->directory, below);
 
@@ -190,11 +198,13 @@ add_opening(struct bytes *text, const struct folder_facts *folder)
 {
     const struct loss_plan *plan = folder->loss;
 
-    if (folder->has_vanished_since)
+    if (folder->lacks_files && !needs_only_undo(folder))
         take_text(text,
             memory_print("first mount the folder's disk, or bring back the files that it has lost "
                          "since: " CMD "knarr restore %s" CMD_END ". Then, ",
                 shell_word(folder->directory).text));
+    else if (folder->lacks_files)
+        bytes_add_text(text, "mount the folder's disk if it is missing. Then, ");
     if (plan->steps[0].is_undo)
         bytes_add_text(text, plan->count > 1 ? "to undo the latest loss" : "to undo the loss");
     else if (plan->awaited == 1)

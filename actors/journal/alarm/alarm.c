@@ -252,8 +252,10 @@ note_present(void *context, const struct catalog_row *row)
 {
     const struct present_walk *walk = context;
 
-    if (row_is_file(row) && alarm_counts(walk->alarm, row->path))
-        ledger_note_held(walk->journal, walk->alarm, row->hash);
+    if (!row_is_file(row) || !alarm_counts(walk->alarm, row->path))
+        return;
+    ledger_learn_hash(walk->journal, walk->alarm, row->hash);
+    ledger_note_held(walk->journal, walk->alarm, row->hash);
 }
 
 void

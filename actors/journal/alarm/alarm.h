@@ -26,6 +26,7 @@
  *     moves.c        follows files from one folder to another
  *     snapshot.c     takes the snapshot, and counts its lost files
  *     ledger.c       records losses, and marks those that the alarm waits for
+ *     keyed.c        recognises the contents that a refilled ledger knows by a keyed hash
  *     saved.c        keeps the snapshot and the numbers in the catalog
  *     bursts.c       the guess
  *     hash_counts.c  the number of files with each hash

@@ -125,6 +125,9 @@ void ledger_give_up(struct journal *, struct alarm *); /* wait for none of its l
 uint64_t ledger_first_loss_ns(struct journal *, struct alarm *); /* of the snapshot; or 0 */
 void ledger_sweep(struct journal *, struct alarm *);             /* if it has grown too much */
 
+/* keyed.c: call before the ledger looks for this content. */
+void ledger_learn_hash(struct journal *, const struct alarm *, const uint8_t *hash);
+
 /* saved.c; also alarm_lost_files() */
 void alarm_save_lost_files(struct journal *, const struct alarm *, uint64_t lost);
 void alarm_load(struct journal *, struct alarm *);

@@ -96,6 +96,7 @@ follow(struct change_walk *walk)
     struct catalog_row source;
 
     if (op->kind == PUT && alarm_counts(self, op->path)) {
+        ledger_learn_hash(walk->journal, self, op->hash);
         note_arrival(walk, op->path, op->hash);
         alarm_count_file(self, op->path, op->hash, +1);
         moves_note_upload(walk->journal, self, op);

@@ -184,6 +184,8 @@ void on_past_read(void *, struct envelope *); /* passes it on, with the LOST_ROW
 /* Return the time until which the backup's recovery point was the state of the primary; or 0. */
 uint64_t feed_point_until_ns(struct journal *, unsigned backup);
 void on_past_listing(void *, struct envelope *);
+/* Ask for a page of ROWS_ALL ourselves. A PAGE_RESPONSE follows, unless a reload comes first. */
+void pins_ask_past(struct journal *, const struct message_list_past *);
 void pins_keep(struct journal *, struct step *); /* before a client's change */
 
 /* macs.c */
@@ -200,6 +202,11 @@ void folder_records_drop_unclaimed(struct journal *, const char *path);
 bool folder_records_take_recovered(struct journal *);
 /* Find the alarm of a folder, as the backups get it. */
 bool folder_records_alarm(struct journal *, const char *path, struct message_alarm *);
+/* A folder's alarm as it was when its loss settled. It points into `packed`, which the caller frees. */
+bool folder_records_settled(struct journal *, const char *path, struct bytes *packed,
+    struct message_alarm *);
+void folder_records_note_settled(struct journal *, const char *path,
+    const struct message_alarm *); /* or NULL */
 struct message_folder_home folder_records_home(struct journal *, const char *path);
 void folder_records_note_home(struct journal *, const struct message_folder_home *);
 

@@ -40,7 +40,7 @@ struct feeds {
         uint64_t checked_ms;
     } kit;
     struct sent_record { /* folder_records.c */
-        bool is_loaded;
+        bool is_loaded, is_recovered;
         struct bytes packed, unclaimed;
         uint64_t made_ns, epoch; /* of the record; with the epoch 0, it is outdated */
         uint64_t position;       /* the end of the catalog when we last looked for news */

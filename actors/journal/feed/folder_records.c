@@ -6,6 +6,9 @@
  * The recovery leaves the winner there, and its alarms are *unclaimed* until the server watches their
  * folders. Without the old settings, that takes until the operator adds them again. Meanwhile they stay
  * in the record, so that no version expires.
+ *
+ * A loss has *settled* when its watcher has had nothing more to send. That time tells the attacker's last
+ * files, such as a ransom note, from the user's next ones.
  */
 #include "actors/journal/feed/feed_internal.h"
 
@@ -21,6 +24,8 @@
 #define NEWEST_RECORD "folders/record"
 #define UNCLAIMED "folders/unclaimed"
 #define IS_RECOVERED "folders/recovered" /* 1: no server has seen the recovery's record yet */
+
+#define SETTLED "folders/settled:" /* followed by the path of a folder's copy */
 
 /* Each prefix is followed by the path of a folder's copy. The numbers are those of FOLDER_HOME. */
 #define HOME_MACHINE "folder:home-machine:"
@@ -65,24 +70,12 @@ journal_note_folder_record(struct catalog *catalog, const struct folder_record *
     catalog_note_number(catalog, IS_RECOVERED, true);
 }
 
-static bool
-find_later_file(void *after_ns, const struct catalog_row *row)
-{
-    uint64_t *ns = after_ns;
-
-    if (row_is_file(row) && row->changed_ns > *ns)
-        *ns = UINT64_MAX;
-    return *ns != UINT64_MAX;
-}
-
 bool
 journal_has_later_work(struct catalog *catalog, const struct message_alarm *alarm)
 {
     AUTO_FREE char *path = view_dup(alarm->path);
-    uint64_t after_ns = alarm->end_ns;
 
-    catalog_brief_rows_below(catalog, path, 0, find_later_file, &after_ns);
-    return after_ns == UINT64_MAX;
+    return catalog_has_file_outside(catalog, path, 0, alarm->work_ns);
 }
 
 /* ---- homes, and unclaimed alarms ----------------------------------------------------------- */
@@ -115,6 +108,7 @@ loaded(struct journal *self)
     if (!sent->is_loaded) {
         sent->packed = journal_folder_record(self->catalog);
         sent->unclaimed = journal_unclaimed_alarms(self->catalog);
+        sent->is_recovered = catalog_number(self->catalog, IS_RECOVERED);
     }
     sent->is_loaded = true;
     return sent;
@@ -145,11 +139,70 @@ folder_records_drop_unclaimed(struct journal *self, const char *path)
 bool
 folder_records_take_recovered(struct journal *self)
 {
-    const bool is_recovered = catalog_number(self->catalog, IS_RECOVERED);
+    struct sent_record *sent = loaded(self);
 
-    if (is_recovered)
-        catalog_note_number(self->catalog, IS_RECOVERED, false);
-    return is_recovered;
+    if (!sent->is_recovered)
+        return false;
+    sent->is_recovered = false;
+    catalog_note_number(self->catalog, IS_RECOVERED, false);
+    return true;
+}
+
+/* ---- settled losses ------------------------------------------------------------------------ */
+
+bool
+folder_records_settled(struct journal *self, const char *path, struct bytes *packed,
+    struct message_alarm *alarm)
+{
+    AUTO_FREE char *name = memory_print(SETTLED "%s", path);
+
+    *packed = catalog_bytes(self->catalog, name);
+    return packed_alarms_find(bytes_view(packed), path, alarm);
+}
+
+void
+folder_records_note_settled(struct journal *self, const char *path,
+    const struct message_alarm *alarm)
+{
+    AUTO_FREE char *name = memory_print(SETTLED "%s", path);
+    [[gnu::cleanup(bytes_free)]] struct bytes old = catalog_bytes(self->catalog, name);
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = {};
+
+    if (alarm)
+        packed_alarms_append(&packed, alarm);
+    if (!view_equal(bytes_view(&packed), bytes_view(&old)))
+        catalog_note_bytes(self->catalog, name, alarm ? bytes_view(&packed) : view_of(""));
+}
+
+/* Append the alarm with `work_ns` and `below`. */
+static void
+append_completed(struct journal *self, struct message_alarm alarm, struct bytes *alarms)
+{
+    AUTO_FREE char *path = view_dup(alarm.path);
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = {};
+    struct message_alarm settled;
+
+    alarm.work_ns = alarm.end_ns;
+    if (folder_records_settled(self, path, &packed, &settled) && settled.undo_ns == alarm.undo_ns) {
+        alarm.work_ns = MIN(settled.work_ns, alarm.end_ns);
+        alarm.below = settled.below;
+    }
+    if (alarm.work_ns > alarm.undo_ns + QUICK_LOSS_NS)
+        alarm.work_ns = alarm.undo_ns;
+    packed_alarms_append(alarms, &alarm);
+}
+
+static struct bytes
+pack_alarms(struct journal *self)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes raised = folder_alarms_pack(self);
+    struct message_alarm alarm;
+    struct bytes alarms = {};
+
+    for (struct view rest = bytes_view(&raised); packed_alarms_next(&rest, &alarm);)
+        append_completed(self, alarm, &alarms);
+    bytes_add(&alarms, folder_records_unclaimed(self));
+    return alarms;
 }
 
 /* ---- the record ---------------------------------------------------------------------------- */
@@ -197,8 +250,7 @@ folder_records_current(struct journal *self)
 
     if (self->standby || (sent->packed.length == 0 && self->conf->folder_count == 0))
         return view_of("");
-    alarms = folder_alarms_pack(self);
-    bytes_add(&alarms, bytes_view(&sent->unclaimed));
+    alarms = pack_alarms(self);
     if (sent->epoch != self->epoch || !view_equal(bytes_view(&alarms), last.alarms))
         make_record(self, bytes_view(&alarms), last.head.made_ns);
     return bytes_view(&sent->packed);

@@ -163,11 +163,10 @@ pins_keep(struct journal *self, struct step *step)
     }
 }
 
-/* Pass a LIST_PAST on to the verifier, with a REACH for each backup and the page's LOST_ROWs. */
-void
-on_past_listing(void *arg, struct envelope *envelope)
+/* Pass a LIST_PAST on to the verifier, with a REACH for each backup and a client's LOST_ROWs. */
+static void
+pass_listing(struct journal *self, const struct message_list_past *m, bool is_own)
 {
-    struct journal *self = arg;
     struct bytes reaches = { NULL, 0, 0 };
     struct body body;
 
@@ -177,10 +176,24 @@ on_past_listing(void *arg, struct envelope *envelope)
         message_append(&(struct message){ .tag = REACH,
                            .reach = { self->conf->backups[b].serial, journal_done_seq(self),
                                record->recovery_seq, feed_point_until_ns(self, b),
-                               catalog_number(self->catalog, PLAIN_UNTIL) } },
+                               catalog_number(self->catalog, PLAIN_UNTIL), is_own } },
             &reaches);
     }
-    lost_rows_pack(self, &envelope_message(envelope)->list_past, &reaches);
+    if (!is_own)
+        lost_rows_pack(self, m, &reaches);
     body_take(&body, &reaches);
-    host_post(self->host, "verifier", envelope_message(envelope), &body);
+    host_post(self->host, "verifier", &(struct message){ .tag = LIST_PAST, .list_past = *m },
+        &body);
+}
+
+void
+on_past_listing(void *arg, struct envelope *envelope)
+{
+    pass_listing(arg, &envelope_message(envelope)->list_past, false);
+}
+
+void
+pins_ask_past(struct journal *self, const struct message_list_past *m)
+{
+    pass_listing(self, m, true);
 }

@@ -42,6 +42,7 @@ struct collection {
     struct report reasons[BACKUPS_MAX], absences[BACKUPS_MAX];
     struct place_facts places[1 + BACKUPS_MAX];
     struct folder_facts folders[FOLDERS_MAX];
+    char unwatched_uri[URI_BYTES_MAX + 1];
     struct unreachable unreachable;
     const char *silent_etcd[ETCD_WATCHED_MAX];
     struct node_health nodes[NODES_MAX];
@@ -120,6 +121,7 @@ collect_files(struct journal *self, struct collection *all)
         all->places[place] = collect_place(self, place);
     facts->folders = all->folders;
     facts->folder_count = folders_facts(self, all->folders);
+    facts->unwatched_alarm = folders_find_unwatched_alarm(self, all->unwatched_uri);
     snapshots_add_facts(self, facts);
 }
 

@@ -6,6 +6,7 @@
 
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/manifest/folder_record.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -38,6 +39,16 @@ find_busy_file(struct journal *self, struct watched_folder *folder)
     return NULL;
 }
 
+/* Until a watcher has compared the folder after a recovery, we must assume that it has burnt. */
+static bool
+may_lack_files(struct journal *self, const struct watched_folder *folder)
+{
+    if (folder_watcher_state(self, folder) == WATCHER_ALIVE && *folder->trouble &&
+        (folder->code == HEALTH_FOLDER_UNREADABLE || folder->code == HEALTH_FOLDER_DIFFERS))
+        return true;
+    return !folder->has_compared && folder_awaits_watcher(self, folder);
+}
+
 static struct folder_facts
 facts_of(struct journal *self, struct watched_folder *folder)
 {
@@ -64,9 +75,8 @@ facts_of(struct journal *self, struct watched_folder *folder)
     facts.lost = alarm_lost_files(self, folder->alarm);
     if (facts.lost > 0) {
         facts.loss = alarm_plan(self, folder->alarm);
-        facts.has_vanished_since = *facts.trouble &&
-            (facts.code == HEALTH_FOLDER_UNREADABLE || facts.code == HEALTH_FOLDER_DIFFERS) &&
-            folder_last_sync_ns(self, folder) > alarm_undo(folder->alarm).ended_ns;
+        facts.lacks_files = may_lack_files(self, folder);
+        facts.has_later_work = facts.lacks_files && folder_has_later_work(self, folder);
     }
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
     if (facts.is_packaged)
@@ -95,4 +105,13 @@ folders_facts(struct journal *self, struct folder_facts facts[FOLDERS_MAX])
     for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next)
         facts[count++] = facts_of(self, folder);
     return count;
+}
+
+const char *
+folders_find_unwatched_alarm(struct journal *self, char uri[URI_BYTES_MAX + 1])
+{
+    struct view alarms = folder_records_unclaimed(self);
+    struct message_alarm alarm;
+
+    return packed_alarms_next(&alarms, &alarm) && path_to_uri(alarm.path, uri) ? uri : nullptr;
 }

@@ -16,95 +16,88 @@
 #include "actors/journal/health/watched_folder.h"
 
 #include "actors/journal/alarm/alarm.h"
-#include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/notes.h"
 #include "actors/manifest/folder_record.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 
-/* Each prefix is followed by the path of the copy. The times outlive the alarm, until nothing is held. */
-#define LOSS_BEGIN "folder:undone-from:"
-#define LOSS_END "folder:undone-until:"
+#include <sys/param.h>
+
+constexpr uint64_t EDITED_FILES =
+    3; /* so many more losses are the user's edits, and no next wave */
+constexpr uint64_t SEARCHING_PART = 20; /* of the time may go into searches for later work */
 
 struct loss_span {
     uint64_t begin_ns, end_ns;
-    bool has_other; /* a file that came at another time */
 };
 
-static struct loss_span
-saved_span(struct journal *self, const struct watched_folder *folder)
+/* ---- the end of a loss --------------------------------------------------------------------- */
+
+static struct view
+directory_of_undo(struct journal *self, const struct watched_folder *folder)
 {
-    return (struct loss_span){ .begin_ns = journal_folder_number(self, LOSS_BEGIN, folder->path),
-        .end_ns = journal_folder_number(self, LOSS_END, folder->path) };
+    const struct loss_plan *plan = alarm_plan(self, folder->alarm);
+
+    return view_of(plan->count > 0 && plan->steps[0].is_undo ? plan->steps[0].path : "");
 }
 
-static void
-save_span(struct journal *self, const struct watched_folder *folder, struct loss_span span)
+void
+folder_undone_follow(struct journal *self, struct watched_folder *folder)
 {
-    const struct loss_span old = saved_span(self, folder);
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = {};
+    struct message_alarm alarm, settled;
 
-    if (span.begin_ns == old.begin_ns && span.end_ns == old.end_ns)
+    if (alarm_lost_files(self, folder->alarm) == 0 ||
+        !folder_records_alarm(self, folder->path, &alarm))
         return;
-    journal_note_folder_number(self, LOSS_BEGIN, folder->path, span.begin_ns);
-    journal_note_folder_number(self, LOSS_END, folder->path, span.end_ns);
+    if (!folder_records_settled(self, folder->path, &packed, &settled) ||
+        settled.undo_ns != alarm.undo_ns || alarm.lost > settled.lost + EDITED_FILES)
+        folder->is_losing = true;
+    if (!folder->is_losing) {
+        settled.end_ns = MAX(settled.end_ns, alarm.end_ns);
+        folder_records_note_settled(self, folder->path, &settled);
+        return;
+    }
+    alarm.work_ns = clock_wall_ns();
+    alarm.below = directory_of_undo(self, folder);
+    folder_records_note_settled(self, folder->path, &alarm);
+    folder->is_losing = folder->idle_seq == 0 && folder->has_reported;
 }
 
-void
-folder_undone_forget(struct journal *self, const struct watched_folder *folder)
+bool
+folder_has_later_work(struct journal *self, struct watched_folder *folder)
 {
-    save_span(self, folder, (struct loss_span){});
-}
-
-void
-folder_undone_follow(struct journal *self, const struct watched_folder *folder, bool is_current)
-{
+    const uint64_t began_ms = clock_ms();
     struct message_alarm alarm;
 
-    if (alarm_lost_files(self, folder->alarm) > 0 &&
-        folder_records_alarm(self, folder->path, &alarm))
-        save_span(self, folder,
-            (struct loss_span){ .begin_ns = alarm.undo_ns, .end_ns = alarm.end_ns });
-    else if (is_current)
-        folder_undone_forget(self, folder);
+    if (began_ms >= folder->later_work.search_ms &&
+        folder_records_alarm(self, folder->path, &alarm)) {
+        folder->later_work.is_found = journal_has_later_work(self->catalog, &alarm);
+        folder->later_work.search_ms = began_ms + (SEARCHING_PART * (clock_ms() - began_ms));
+    }
+    return folder->later_work.is_found;
 }
 
-static bool
-is_within(const struct loss_span *span, const struct catalog_row *row)
-{
-    return row->changed_ns > span->begin_ns && row->changed_ns <= span->end_ns;
-}
-
-static bool
-find_other_file(void *context, const struct catalog_row *row)
-{
-    struct loss_span *span = context;
-
-    span->has_other = row_is_file(row) && !is_within(span, row);
-    return !span->has_other;
-}
+/* ---- held paths ---------------------------------------------------------------------------- */
 
 static bool
 came_during_loss(struct journal *self, const char *path, struct loss_span span)
 {
     struct catalog_row row;
 
-    if (path_flaw(view_of(path)) || !catalog_row_get(self->catalog, path, &row) ||
-        row.kind == REMOVE || !is_within(&span, &row))
-        return false;
-    if (!row_is_file(&row))
-        catalog_brief_rows_below(self->catalog, path, 0, find_other_file, &span);
-    return !span.has_other;
+    return !path_flaw(view_of(path)) && catalog_row_get(self->catalog, path, &row) &&
+        row.changed_ns > span.begin_ns && row.changed_ns <= span.end_ns &&
+        !catalog_has_file_outside(self->catalog, path, span.begin_ns + 1, span.end_ns);
 }
 
 static void
-release_some(struct journal *self, const struct watched_folder *folder, struct view held,
+release_some(struct journal *self, const char *top, struct view held, struct loss_span span,
     struct bytes *released)
 {
-    const struct loss_span span = saved_span(self, folder);
-
-    for (const char *end;
-         span.end_ns > 0 && held.length > 0 && (end = memchr(held.at, '\0', held.length));) {
-        const struct view name = { held.at, (size_t) (end - held.at) + 1 };
-        AUTO_FREE char *path = memory_print("%s/%s", folder->path, name.at);
+    while (held.length > 0 && strnlen(held.at, held.length) < held.length) {
+        const struct view name = { held.at, strlen(held.at) + 1 };
+        AUTO_FREE char *path = memory_print("%s/%s", top, name.at);
 
         if (came_during_loss(self, path, span))
             bytes_add(released, name);
@@ -116,10 +109,21 @@ struct bytes
 folder_undone_release(struct journal *self, const struct watched_folder *folder,
     const struct message_folder_report *m)
 {
+    const bool has_alarm = alarm_lost_files(self, folder->alarm) > 0;
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = {};
+    struct message_alarm loss;
     struct bytes released = {};
 
-    release_some(self, folder, m->held_replacements, &released);
-    if (alarm_lost_files(self, folder->alarm) == 0)
-        release_some(self, folder, m->held_removals, &released);
+    if (!folder_records_settled(self, folder->path, &packed, &loss))
+        return released;
+    release_some(self, folder->path, m->held_replacements,
+        (struct loss_span){ .begin_ns = loss.undo_ns, .end_ns = loss.end_ns }, &released);
+    if (!has_alarm && loss.work_ns <= loss.undo_ns + QUICK_LOSS_NS)
+        release_some(self, folder->path, m->held_removals,
+            (struct loss_span){ .begin_ns = loss.undo_ns,
+                .end_ns = MIN(loss.work_ns, loss.end_ns) },
+            &released);
+    if (!has_alarm && m->is_current)
+        folder_records_note_settled(self, folder->path, nullptr);
     return released;
 }

@@ -37,7 +37,10 @@ void metrics_note_replayed(struct journal *);
 void metrics_note_checkpoint(struct journal *, uint64_t duration_ns);
 uint64_t assessments_answer(struct journal *); /* returns the next due time */
 uint64_t folders_answer(struct journal *);     /* returns the next due time */
+/* Raise the alarms that a recovery has found, and refill their ledgers. Returns the next due time. */
+uint64_t folder_refills_work(struct journal *);
 
+void on_refill_page(void *, struct envelope *);
 void on_status_request(void *, struct envelope *);
 void on_measure_journal(void *, struct envelope *);
 void on_assess(void *, struct envelope *);

@@ -16,6 +16,12 @@ struct watched_folder {
     char *path;
     uint64_t excludes_digest;
     struct alarm *alarm;
+    struct ledger_refill *refill; /* while the alarm gets its ledger back; or NULL */
+    bool is_losing;               /* the alarm's loss has not settled */
+    struct {
+        bool is_found;
+        uint64_t search_ms; /* until then, that answer holds */
+    } later_work;
     struct version_gap version_gap;
     struct folder_away away;
     struct folder_refusal refusal;
@@ -46,14 +52,18 @@ struct watched_folder {
 enum watcher_state folder_watcher_state(const struct journal *, const struct watched_folder *);
 bool folder_has_left(const struct journal *, const struct watched_folder *);
 bool folder_is_away(struct journal *, struct watched_folder *); /* has left, and is excused */
+bool folder_awaits_watcher(struct journal *, const struct watched_folder *); /* since a recovery */
 uint64_t folder_last_sync_ns(struct journal *, const struct watched_folder *);
 void folder_review_alarm(struct journal *, struct watched_folder *);
 
 /* folder_undone.c */
-void folder_undone_follow(struct journal *, const struct watched_folder *, bool is_current);
-void folder_undone_forget(struct journal *, const struct watched_folder *);
+void folder_undone_follow(struct journal *, struct watched_folder *);  /* after each review */
+bool folder_has_later_work(struct journal *, struct watched_folder *); /* than its alarm's loss */
 /* Return the held paths of the report that may change, as in FOLDER. The caller frees them. */
 struct bytes folder_undone_release(struct journal *, const struct watched_folder *,
     const struct message_folder_report *);
+
+/* folder_refill.c */
+void folder_refill_drop(struct watched_folder *);
 
 #endif

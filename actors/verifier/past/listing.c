@@ -70,6 +70,16 @@ plain_ns_of(const struct past_listing *self)
         : 0;
 }
 
+static bool
+is_for_journal(const struct past_listing *self)
+{
+    struct view rest = self->reaches;
+    struct message first;
+
+    return rest.length > 0 && message_next(&rest, &first) && first.tag == REACH &&
+        first.reach.is_for_journal;
+}
+
 /* Leave out the answer of a backup with a forged version. */
 static void
 check_macs(struct past_listing *self, size_t index)
@@ -278,6 +288,25 @@ add_path(void *self, const char *path, const struct past_version *version)
         version->witnesses);
 }
 
+/* Append a change with its plain hash, which no client may learn. A one-way hash stays keyed. */
+static bool
+add_plain_change(void *context, const struct past_change *change)
+{
+    struct past_listing *self = context;
+    const struct histories_backup *backup =
+        &self->histories->backups[__builtin_ctzll(change->backups)];
+    struct message_item row = change->item.row;
+    uint8_t hash[CONTENT_HASH_BYTES];
+    unsigned root;
+
+    row_from_answer(&row);
+    content_hash_from(hash, row.hash);
+    if (backup->is_encrypted && row.hash.length > 0 && mac_find_root(backup->keys, &row, &root) &&
+        form_decrypt_hash(backup->keys, root, change->item.path, hash))
+        row.hash = content_hash_view(hash);
+    return add_entry(self, (struct message_past_entry){}, row, change->backups);
+}
+
 static bool
 add_change(void *context, const struct past_change *change)
 {
@@ -309,7 +338,7 @@ add_entries(struct past_listing *self)
     if (self->query.rows == ROWS_ALL) {
         struct past_position next = { .path = "" };
         const bool has_more = lost_rows_merge_changes(&self->lost, self->pages, count, &self->query,
-            add_change, self, &next);
+            is_for_journal(self) ? add_plain_change : add_change, self, &next);
 
         snprintf(self->after, sizeof self->after, "%" PRIu64 "%s", next.until_ns, next.path);
         return has_more;
@@ -331,7 +360,7 @@ send_page(struct past_listing *self)
     message.page_response.next = view_of(self->after);
     message.page_response.count = self->count;
     body_take(&body, &self->body);
-    host_post(self->histories->host, "router", &message, &body);
+    host_post(self->histories->host, is_for_journal(self) ? "journal" : "router", &message, &body);
 }
 
 enum outcome
