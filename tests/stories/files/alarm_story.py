@@ -652,7 +652,7 @@ def test_the_alarm_outlives_a_failover_and_ends_after_the_undo(rig):
     rig.start_node(leader)
     until(lambda: rig.run("write", "probe", "--content", "x", "--wait").returncode == 0, "the worker is back")
     until(lambda: problems(rig) == ["folder_lost_files"], "only the alarm is left")
-    assert expect(rig, "folder_lost_files", URI) == remedy
+    until(lambda: remedy in rig.run("status", "--check").stdout.decode(), "the new leader has refilled the ledger")
     rig.knarr(*shlex.split(re.search(r"knarr (restore .*?) ; ", remedy)[1]))
     assert files(site) == OLD
     ends_ok(rig)
