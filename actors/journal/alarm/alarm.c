@@ -39,16 +39,8 @@ void
 alarm_follow_conf(struct alarm *self, const struct conf_folder *conf)
 {
     self->excludes = conf->excludes;
-    self->excludes_digest = patterns_digest(conf->excludes);
     self->is_off = !conf->has_alarm;
-}
-
-void
-alarm_begin(struct journal *journal, struct alarm *self)
-{
-    self->scan.runs |= self->head.taken_ns > 0 && !self->present;
-    if (!alarm_has_snapshot(self) && alarm_lost_files(journal, self) == 0)
-        alarm_renew_snapshot(journal, self, true);
+    self->excludes_digest = patterns_digest(conf->excludes) + self->is_off; /* a new snapshot */
 }
 
 /* ---- the guess ------------------------------------------------------------------------------- */
@@ -57,13 +49,14 @@ alarm_begin(struct journal *journal, struct alarm *self)
 static bool
 is_later_accident(const struct alarm *self, struct burst burst)
 {
-    return burst.lost >= BURST_LARGE_FILES || alarm_is_large(self, 0, burst.lost + burst.young);
+    return burst.lost >= BURST_LARGE_FILES ||
+        snapshot_is_large(&self->snapshot, 0, burst.lost + burst.young);
 }
 
 static bool
 holds_most_of_loss(const struct alarm *self, struct burst burst)
 {
-    return (2 * burst.lost) + burst.young > alarm_lost_from_snapshot(self);
+    return (2 * burst.lost) + burst.young > snapshot_lost(&self->snapshot);
 }
 
 static void
@@ -84,12 +77,12 @@ await_burst(struct journal *journal, struct alarm *self, struct burst burst)
 static void
 raise_unexplained(struct journal *journal, struct alarm *self)
 {
-    const struct undo undo = { .at_ns = self->head.taken_ns,
+    const struct undo undo = { .at_ns = self->snapshot.head.taken_ns,
         .ended_ns = clock_wall_ns(),
-        .overwrites = self->present_files + self->lost > self->files };
+        .overwrites = self->snapshot.present_files + self->snapshot.lost > self->snapshot.files };
 
-    if (self->state.ended_ns < self->head.taken_ns)
-        alarm_raise(journal, self, undo, MAX(alarm_lost_from_snapshot(self), 1));
+    if (self->state.ended_ns < self->snapshot.head.taken_ns)
+        alarm_raise(journal, self, undo, MAX(snapshot_lost(&self->snapshot), 1));
     else
         alarm_clear(self);
 }
@@ -123,10 +116,9 @@ static bool
 has_settled(struct journal *journal, struct alarm *self, struct idle_watchers idle)
 {
     const bool is_idle = idle.own_seq > self->changed_seq &&
-        (!self->has_unsearched_removals || idle.others_seq > self->changed_seq);
+        (!self->state.bursts.latest.has_removal || idle.others_seq > self->changed_seq);
 
-    return (is_idle || clock_ms() >= self->large_ms + SETTLE_MS) &&
-        moves_are_followed(journal, self);
+    return (is_idle || clock_ms() >= self->large_ms + SETTLE_MS) && moves_follow(journal, self);
 }
 
 static void
@@ -162,7 +154,7 @@ alarm_review(struct journal *journal, struct alarm *self, struct idle_watchers i
         self->large_ms = 0;
     else if (self->large_ms == 0)
         self->large_ms = clock_ms();
-    if (self->large_ms > 0 && has_settled(journal, self, idle)) {
+    if (self->large_ms > 0 && has_settled(journal, self, idle) && has_new_accident(self)) {
         if (self->awaited > 0)
             await_burst(journal, self, bursts_worst(&self->state.bursts));
         else
@@ -171,7 +163,6 @@ alarm_review(struct journal *journal, struct alarm *self, struct idle_watchers i
         alarm_plan(journal, self);
         journal_commit_soon(journal);
     }
-    self->search.was_in_vain = false;
     if (self->awaited > alarm_lost_files(journal, self))
         alarm_save_lost_files(journal, self, self->awaited);
     ledger_sweep(journal, self);
@@ -242,15 +233,10 @@ alarm_lacks_ledger(const struct alarm *self)
     return self->state.lacks_ledger;
 }
 
-struct present_walk {
-    struct journal *journal;
-    struct alarm *alarm;
-};
-
 static void
 note_present(void *context, const struct catalog_row *row)
 {
-    const struct present_walk *walk = context;
+    const struct alarm_visit *walk = context;
 
     if (!row_is_file(row) || !alarm_counts(walk->alarm, row->path))
         return;
@@ -262,7 +248,7 @@ void
 alarm_complete_ledger(struct journal *journal, struct alarm *self)
 {
     catalog_rows(journal->catalog, self->path, "", SIZE_MAX, note_present,
-        &(struct present_walk){ .journal = journal, .alarm = self });
+        &(struct alarm_visit){ .journal = journal, .alarm = self });
     self->state.lacks_ledger = false;
     alarm_make_plan(journal, self);
     journal_commit_soon(journal);
@@ -278,8 +264,9 @@ alarm_undo(const struct alarm *self)
     const uint64_t until_ns = self->large_ms > 0 ? state->bursts.latest.end_ns : state->until_ns;
 
     if (self->awaited == 0 && !state->lacks_ledger)
-        return (struct undo){ .at_ns = holds_most_of_loss(self, worst) ? worst.start_ns - 1
-                                                                       : self->head.taken_ns,
+        return (struct undo){ .at_ns = holds_most_of_loss(self, worst)
+                ? worst.start_ns - 1
+                : self->snapshot.head.taken_ns,
             .ended_ns = state->bursts.latest.end_ns + AFTERMATH_NS,
             .overwrites = true };
     return (struct undo){ .at_ns = state->undo_ns,
@@ -306,6 +293,17 @@ alarm_plan(struct journal *journal, struct alarm *self)
     return &self->plan;
 }
 
+/* An undo that finds nothing on the backups must not hide the other lost files for ever. */
+void
+folder_alarms_note_listing(struct journal *journal, uint64_t at_ns)
+{
+    for (struct alarm *self = journal->alarms; self; self = self->next)
+        if (self->awaited > 0 && at_ns == self->state.undo_ns && at_ns != self->tried_ns) {
+            self->tried_ns = at_ns;
+            self->is_plan_current = false;
+        }
+}
+
 void
 folder_alarms_load(struct journal *journal)
 {
@@ -324,11 +322,9 @@ folder_alarms_work(struct journal *journal)
     uint64_t due_ms = UINT64_MAX;
 
     for (struct alarm *self = journal->alarms; self; self = self->next) {
-        if (self->scan.runs)
+        if (self->snapshot.is_scanning)
             alarm_scan_slice(journal, self);
-        else if (self->search.runs)
-            moves_search_slice(journal, self);
-        if (self->scan.runs || self->search.runs)
+        if (self->snapshot.is_scanning)
             due_ms = 0;
     }
     return due_ms;

@@ -103,8 +103,9 @@ void alarm_complete_ledger(struct journal *, struct alarm *); /* what the folder
  */
 void folder_alarms_load(struct journal *);
 void folder_alarms_follow(struct journal *, const struct op *); /* before the rows get the change */
-void folder_alarms_save(struct journal *, bool is_last);        /* for a checkpoint */
-uint64_t folder_alarms_work(struct journal *);                  /* returns the next due time */
+void folder_alarms_note_listing(struct journal *, uint64_t at_ns); /* a client lists that time */
+void folder_alarms_save(struct journal *, bool is_last);           /* for a checkpoint */
+uint64_t folder_alarms_work(struct journal *);                     /* returns the next due time */
 /*
  * Return a packed FOLDER_ALARM for each alarm; the caller frees them. A large loss counts even before
  * it has settled into an alarm, because an attack may fill a backup while it is still under way.

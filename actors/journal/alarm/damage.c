@@ -18,7 +18,8 @@ static bool
 keeps_ledger(const struct change_walk *walk)
 {
     return !walk->alarm->state.lacks_ledger &&
-        (walk->alarm->head.taken_ns > 0 || walk->alarm->awaited > 0);
+        ((walk->alarm->snapshot.head.taken_ns > 0 && !walk->alarm->is_off) ||
+            walk->alarm->awaited > 0);
 }
 
 /* Note that a path loses its file. Removing one of several copies is like a move. */
@@ -26,9 +27,9 @@ static void
 note_loss(const struct change_walk *walk, const struct catalog_row *row, enum loss_kind kind)
 {
     struct alarm *self = walk->alarm;
-    const struct hash_count *taken = hash_counts_find(&self->taken, digest_of(row->hash));
-    const bool is_young = !taken || taken->files == 0;
-    const bool has_copy = !is_young && alarm_present_files(self, taken) > 1;
+    const struct hash_count count = snapshot_count(&self->snapshot, row->hash);
+    const bool is_young = count.taken == 0;
+    const bool has_copy = count.present > 1;
 
     if (!keeps_ledger(walk) || digest_of(row->hash) == 0 ||
         (row->size == 0 && (is_young || has_copy)))
@@ -60,6 +61,18 @@ note_departure(void *context, const struct catalog_row *row)
         alarm_count_file(self, moved, row->hash, +1);
 }
 
+/* Let a file of the snapshot count with its new content. A young copy of it stays young. */
+static void
+note_growth(struct daily_snapshot *snapshot, const uint8_t *old_hash, const uint8_t *new_hash)
+{
+    const struct hash_count old = snapshot_count(snapshot, old_hash);
+
+    if (old.taken > 0 && old.present <= old.taken && digest_of(new_hash) != 0) {
+        snapshot_add(snapshot, old_hash, -1, 0);
+        snapshot_add(snapshot, new_hash, +1, 0);
+    }
+}
+
 /*
  * Note the file that the change writes or renames, and the one that it replaces. Like growth, an undo
  * takes that file's place in the snapshot along, since a snapshot may have been taken of the damage.
@@ -73,7 +86,7 @@ note_arrival(const struct change_walk *walk, const char *path, const uint8_t *ha
 
     if (catalog_row_get(walk->journal->catalog, path, &row) && row_is_file(&row)) {
         if (walk->op->has_grown || is_undo)
-            alarm_count_growth(self, digest_of(row.hash), digest_of(hash));
+            note_growth(&self->snapshot, row.hash, hash);
         else if (digest_of(row.hash) != digest_of(hash))
             note_loss(walk, &row, LOSS_OVERWRITTEN);
         alarm_count_file(self, path, row.hash, -1);
@@ -82,31 +95,26 @@ note_arrival(const struct change_walk *walk, const char *path, const uint8_t *ha
         ledger_note_held(walk->journal, self, hash);
 }
 
-/*
- * Follow a change. The count of a grown or moved file misses the copies of its new content that were
- * there before, so we count again before we believe a large loss.
- */
 static void
 follow(struct change_walk *walk)
 {
     const struct op *op = walk->op;
     struct catalog *catalog = walk->journal->catalog;
     struct alarm *self = walk->alarm;
-    const uint64_t lost = self->lost;
     struct catalog_row source;
 
     if (op->kind == PUT && alarm_counts(self, op->path)) {
         ledger_learn_hash(walk->journal, self, op->hash);
         note_arrival(walk, op->path, op->hash);
         alarm_count_file(self, op->path, op->hash, +1);
-        moves_note_upload(walk->journal, self, op);
+        moves_note_upload(walk->journal, self, op->hash);
     }
     if (op->kind == RENAME && alarm_counts(self, op->to) &&
         catalog_row_get(catalog, op->path, &source) && row_is_file(&source))
         note_arrival(walk, op->to, source.hash);
-    if (op->kind != PUT && (self->head.taken_ns > 0 || self->scan.runs || self->awaited > 0))
+    if (op->kind != PUT &&
+        (self->snapshot.head.taken_ns > 0 || self->snapshot.is_scanning || self->awaited > 0))
         catalog_rows(catalog, op->path, "", SIZE_MAX, note_departure, walk);
-    self->scan.runs |= self->may_miss_copies && self->lost > lost && alarm_has_large_loss(self);
 }
 
 void

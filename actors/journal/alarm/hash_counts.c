@@ -1,83 +1,54 @@
 #include "actors/journal/alarm/hash_counts.h"
 
+#include "base/clock.h"
+#include "base/memory.h"
+
 #include <stdlib.h>
 
-struct hash_count *
-hash_counts_at(const struct hash_counts *self)
+constexpr size_t SPARE_SLOTS = 64;
+
+static struct hash_count *
+probe(const struct hash_counts *self, uint64_t digest)
 {
-    return (void *) self->all.at;
+    size_t at = ((digest * self->salt) >> 32) % self->capacity;
+
+    while (self->slots[at].digest != 0 && self->slots[at].digest != digest)
+        at = (at + 1) % self->capacity;
+    return &self->slots[at];
 }
 
-size_t
-hash_counts_length(const struct hash_counts *self)
+struct hash_count
+hash_counts_get(const struct hash_counts *self, uint64_t digest)
 {
-    return self->all.length / sizeof(struct hash_count);
+    return self->capacity > 0 ? *probe(self, digest) : (struct hash_count){};
 }
 
-void
-hash_counts_fini(struct hash_counts *self)
+/* Leave the table three fifths full. */
+static void
+rebuild(struct hash_counts *self)
 {
-    bytes_free(&self->all);
-}
+    const struct hash_counts old = *self;
 
-static int
-by_digest(const void *a, const void *b)
-{
-    const struct hash_count *one = a, *other = b;
-
-    return (one->digest > other->digest) - (one->digest < other->digest);
-}
-
-size_t
-hash_counts_index_of(const struct hash_counts *self, uint64_t digest)
-{
-    size_t low = 0;
-
-    for (size_t high = hash_counts_length(self); low < high;) {
-        const size_t middle = low + (high - low) / 2;
-
-        if (hash_counts_at(self)[middle].digest < digest)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    *self = (struct hash_counts){ .salt = (clock_ns() * UINT64_C(0x9e3779b97f4a7c15)) | 1 };
+    for (size_t i = 0; i < old.capacity; i++)
+        self->used += old.slots[i].taken > 0 || old.slots[i].present > 0;
+    self->capacity = (self->used * 5 / 3) + SPARE_SLOTS;
+    self->slots = memory_new(self->capacity * sizeof *self->slots);
+    for (size_t i = 0; i < old.capacity; i++)
+        if (old.slots[i].taken > 0 || old.slots[i].present > 0)
+            *probe(self, old.slots[i].digest) = old.slots[i];
+    free(old.slots);
 }
 
 struct hash_count *
-hash_counts_find(const struct hash_counts *self, uint64_t digest)
+hash_counts_slot(struct hash_counts *self, uint64_t digest)
 {
-    const size_t place = hash_counts_index_of(self, digest);
+    struct hash_count *slot;
 
-    return place < hash_counts_length(self) && hash_counts_at(self)[place].digest == digest
-        ? &hash_counts_at(self)[place]
-        : NULL;
-}
-
-void
-hash_counts_add(struct hash_counts *self, uint64_t digest, int32_t files)
-{
-    const struct hash_count entry = { .digest = digest, .files = files };
-
-    bytes_add(&self->all, (struct view){ (const char *) &entry, sizeof entry });
-}
-
-void
-hash_counts_merge(struct hash_counts *self)
-{
-    struct hash_count *at = hash_counts_at(self);
-    const size_t count = hash_counts_length(self);
-    size_t kept = 0;
-
-    if (count > 0)
-        qsort(at, count, sizeof *at, by_digest);
-    for (size_t i = 0; i < count;) {
-        struct hash_count sum = at[i++];
-
-        while (i < count && at[i].digest == sum.digest)
-            sum.files += at[i++].files;
-        if (sum.files > 0)
-            at[kept++] = sum;
-    }
-    self->all.length = kept * sizeof *at;
+    if (self->used * 8 >= self->capacity * 7)
+        rebuild(self);
+    slot = probe(self, digest);
+    self->used += slot->digest == 0;
+    slot->digest = digest;
+    return slot;
 }

@@ -1,38 +1,27 @@
 #ifndef ACTORS_JOURNAL_ALARM_HASH_COUNTS_H
 #define ACTORS_JOURNAL_ALARM_HASH_COUNTS_H
 
-/*
- * hash_counts - a sorted table of how many files of a watched folder have each content. The alarm
- * (alarm.h) keeps its daily snapshot of the folder in this form, and the catalog stores it as it
- * is.
- */
+/* hash_counts - how many files of a watched folder have each content; a table with linear probing. */
 
-#include "base/bytes.h"
-
+#include <stddef.h>
 #include <stdint.h>
 
-/* The files with one content. */
+/* The catalog stores the snapshot in this form. */
 struct hash_count {
-    uint64_t digest; /* the start of the hash */
-    int32_t files;
-    uint32_t unused;
+    uint64_t digest; /* the start of the hash; 0: the slot is free */
+    int32_t taken;   /* files in the snapshot (alarm.h) */
+    int32_t present;
 };
 
+/* A zeroed struct is empty. */
 struct hash_counts {
-    struct bytes all; /* sorted by digest, except during a scan */
+    struct hash_count *slots;
+    size_t capacity, used;
+    uint64_t salt; /* so that nobody can make files that fall into the same slots */
 };
 
-struct hash_count *hash_counts_at(const struct hash_counts *);
-size_t hash_counts_length(const struct hash_counts *);
-void hash_counts_fini(struct hash_counts *);
-
-void hash_counts_add(struct hash_counts *, uint64_t digest, int32_t files);
-/* Sort, add up the counts of each content, and drop those without a file. */
-void hash_counts_merge(struct hash_counts *);
-
-/* These two need sorted counts. */
-struct hash_count *hash_counts_find(const struct hash_counts *, uint64_t digest); /* or NULL */
-/* Return the index of the first count whose digest is not lower. */
-size_t hash_counts_index_of(const struct hash_counts *, uint64_t digest);
+struct hash_count hash_counts_get(const struct hash_counts *, uint64_t digest); /* or zeros */
+/* Return the slot of a content, until the next call. One without any file may be dropped then. */
+struct hash_count *hash_counts_slot(struct hash_counts *, uint64_t digest);
 
 #endif

@@ -108,8 +108,8 @@ ledger_sweep(struct journal *journal, struct alarm *self)
 {
     struct walk walk = { .journal = journal, .alarm = self, .at_ns = clock_wall_ns() };
 
-    if (self->state.unswept <
-        UNSWEPT_ROWS + (2 * MAX(self->awaited, MAX(self->files, self->present_files))))
+    if (self->state.unswept < UNSWEPT_ROWS +
+            (2 * MAX(self->awaited, MAX(self->snapshot.files, self->snapshot.present_files))))
         return;
     catalog_losses_below(journal->catalog, self->path, "", sweep_loss, &walk);
     self->state.unswept = 0;
@@ -146,7 +146,6 @@ record(struct journal *journal, struct alarm *self, const struct catalog_loss *l
     bursts_count(&self->state.bursts, damage);
     store(journal, self, *loss, is_lost_since(loss, undo_ns) ? undo_ns : 0);
     self->state.unswept++;
-    self->has_unsearched_removals |= loss->kind == LOSS_REMOVED;
     return true;
 }
 
@@ -342,7 +341,7 @@ find_first_loss(void *context, const struct catalog_loss *loss)
 {
     struct walk *walk = context;
 
-    if (!loss->is_young && is_lost_since(loss, walk->alarm->head.taken_ns) &&
+    if (!loss->is_young && is_lost_since(loss, walk->alarm->snapshot.head.taken_ns) &&
         (walk->at_ns == 0 || loss->lost_ns < walk->at_ns))
         walk->at_ns = loss->lost_ns;
     return true;

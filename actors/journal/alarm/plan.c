@@ -185,7 +185,7 @@ plan_group(struct planner *self)
     const size_t first = self->alarm->plan.count;
     const struct tally *share = &self->undo_share;
 
-    self->has_started = false;
+    self->has_started = self->alarm->tried_ns == self->group->undo_ns;
     self->sum = (struct tally){ .steps = first };
     self->open[0] = (struct directory){ .length = strlen(self->alarm->path), .before = self->sum };
     self->depth = 1;

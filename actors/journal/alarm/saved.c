@@ -91,14 +91,21 @@ alarm_save(struct journal *journal, struct alarm *self)
 {
     AUTO_FREE char *name = memory_print(SAVED "%s", self->path);
     [[gnu::cleanup(bytes_free)]] struct bytes saved = {};
+    struct daily_snapshot *snapshot = &self->snapshot;
 
-    self->unsaved_changes = 0;
-    self->head.count = hash_counts_length(&self->taken);
-    if (self->head.taken_ns > 0)
-        bytes_add(&saved, (struct view){ (const char *) &self->head, sizeof self->head });
-    bytes_add(&saved, bytes_view(&self->taken.all));
+    snapshot->unsaved_changes = snapshot->head.count = 0;
+    bytes_add(&saved, (struct view){ (const char *) &snapshot->head, sizeof snapshot->head });
+    for (size_t i = 0; i < snapshot->counts.capacity; i++) {
+        const struct hash_count *count = &snapshot->counts.slots[i];
+
+        if (count->taken > 0) {
+            bytes_add(&saved, (struct view){ (const char *) count, sizeof *count });
+            snapshot->head.count++;
+        }
+    }
+    memcpy(saved.at, &snapshot->head, sizeof snapshot->head);
     catalog_note_secret(journal->catalog, name, bytes_view(&saved));
-    journal_note_folder_number(journal, TAKEN, self->path, self->head.taken_ns);
+    journal_note_folder_number(journal, TAKEN, self->path, self->snapshot.head.taken_ns);
     save_numbers(journal, self);
 }
 
@@ -107,7 +114,7 @@ void
 folder_alarms_save(struct journal *journal, bool is_last)
 {
     for (struct alarm *self = journal->alarms; self; self = self->next)
-        if (self->unsaved_changes > (is_last ? 0 : hash_counts_length(&self->taken) / UNSAVED_PART))
+        if (self->snapshot.unsaved_changes > (is_last ? 0 : self->snapshot.files / UNSAVED_PART))
             alarm_save(journal, self);
         else
             save_numbers(journal, self);
@@ -126,9 +133,14 @@ load_snapshot(struct journal *journal, struct alarm *self)
     if (head.taken_ns != journal_folder_number(journal, TAKEN, self->path) ||
         head.count > (saved.length - sizeof head) / sizeof(struct hash_count))
         return;
-    self->head = head;
-    bytes_add(&self->taken.all,
-        (struct view){ saved.at + sizeof head, head.count * sizeof(struct hash_count) });
+    self->snapshot.head = head;
+    for (size_t i = 0; i < head.count; i++) {
+        struct hash_count count;
+
+        memcpy(&count, saved.at + sizeof head + (i * sizeof count), sizeof count);
+        hash_counts_slot(&self->snapshot.counts, count.digest)->taken = count.taken;
+        self->snapshot.files += (uint64_t) count.taken;
+    }
 }
 
 /* Take the undo from the numbers of version 1.0, 1.1 or 1.2. The first knows only the day's first loss. */
@@ -180,5 +192,5 @@ alarm_load(struct journal *journal, struct alarm *self)
     self->saved_state = self->state;
     if (ledger_ns == 0 || ledger_ns != journal_folder_number(journal, OWN_LEDGER, self->path))
         begin_ledger(journal, self);
-    self->has_unsearched_removals = self->is_loaded = true;
+    self->is_loaded = true;
 }

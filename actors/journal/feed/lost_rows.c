@@ -5,6 +5,7 @@
 #include "actors/journal/feed/feed.h"
 
 #include "actors/catalog/losses.h"
+#include "actors/journal/alarm/alarm.h"
 #include "actors/manifest/query.h"
 #include "base/cleanup.h"
 
@@ -113,6 +114,7 @@ lost_rows_pack(struct journal *self, const struct message_list_past *m, struct b
 
     if (strlen(query.after) > PATH_BYTES_MAX)
         return;
+    folder_alarms_note_listing(self, query.at_ns);
     if (query.scope == SCOPE_PATH)
         catalog_losses_at(self->catalog, path, add_loss, &page);
     else

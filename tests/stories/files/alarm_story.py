@@ -268,6 +268,28 @@ def test_no_share_of_lost_files_is_excused(site):
     follow(site, {**NOTES, **OLD})
 
 
+def test_files_that_no_backup_has_do_not_hide_the_others(site):
+    photos = numbered("import", 100)
+    morning(site)
+    at(site, 300)
+    site.knarr("backup", "pause", "b1")
+    make(site, photos)
+    until(lambda: len(os.listdir(site.path("data/viking/default/resources/copy"))) == 3, "the import arrives")
+    site.run("wait", "--timeout", "3")
+    clocks.set_clock(site, "+0")
+    make(site, dict.fromkeys([*photos, *NOTES], b"pay"))
+    await_finding(site, "108 files were removed or replaced")
+    site.knarr("backup", "resume", "b1")
+    (words,) = undos(site)
+    assert words[1] == site.path("source/import") and site.run(*words).returncode == 1
+    for words in undos(site):
+        site.run(*words)
+    assert files(site).items() >= NOTES.items()
+    site.in_sync()
+    has(check(site), "100 files are not back yet", "on no backup")
+    accept(site)
+
+
 @pytest.mark.slow
 def test_an_import_between_an_edit_and_the_attack_comes_back(site):
     morning(site)

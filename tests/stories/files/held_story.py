@@ -205,12 +205,13 @@ def test_an_alarm_keeps_a_lower_keep_days_from_taking_effect(site):
     attack(site)
     site.in_sync()
     assert not prunes_in(site.knarr("status"))
-    run(site, prune + before + " --yes")
+    has(run(site, prune + before + " --yes", code=1), HELD)
     assert site.status("far")["keep_days"] == 30
     undo(site)
 
 
-def test_a_full_backup_does_not_thin_out_the_version_that_the_undo_needs(site):
+@pytest.mark.slow
+def test_a_full_backup_does_not_thin_out_a_version_from_before_the_loss(site):
     """That version is neither among the first three of its day, nor among the last three."""
     def save(contents):
         for content in contents:
@@ -220,16 +221,16 @@ def test_a_full_backup_does_not_thin_out_the_version_that_the_undo_needs(site):
     with Mounted(site, "far", 4 * MIB) as disk:
         begin(site)
         save([b"1", b"22", b"333", b"4444", b"the best draft"])
-        make(site, {"new/%d" % number: b"%d" % number for number in range(20)})  # ends the burst of these edits
-        site.in_sync()
+        before = moment(site)
         attack(site)
+        attacked = time.time()
+        until(lambda: time.time() > attacked + 11, "the loss has ended")
         save([b"pay" * number for number in range(1, 6)])
         disk.fill()
         site.knarr("put", "-", "film", stdin=bytes(range(256)) * 1000)
         until(lambda: "No space" in site.knarr("status"), "the backup is full")
         until(lambda: b"pay" not in map(content_or_none, glob.glob(site.path("far/.knarr-prior/*"))), "it has thinned")
-        site.run(*shlex.split(verdict(site)["items"][0]["commands"][0])[1:])
-        assert content_of(site.path("source/thesis")) == b"the best draft"
+        assert site.knarr("cat", URI + "/thesis", "--at", before) == "the best draft"
 
 
 def content_or_none(path):
