@@ -259,7 +259,7 @@ def test_without_from_all_backups_answer_together(site):
     site.configure([backup("a", site.path("a")), keeping(site, excludes=[extensions("zip")]),
                     backup("c", site.path("c"), keep_days=7)])
     site.start()
-    site.write("a.zip", "1", "--wait")
+    site.write("a.zip", "zipped", "--wait")
     site.write("b", "1", "--wait")
     before = now()
     assert site.knarr("ls", ".", "--at", before).split() == ["a.zip", "b"]
