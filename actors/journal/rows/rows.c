@@ -213,8 +213,8 @@ complete_released(struct journal *self, const struct op *op)
     rows_renew(self, row);
 }
 
-void
-rows_note(struct journal *self, const struct op *op)
+static void
+note_dated(struct journal *self, const struct op *op)
 {
     const bool removes = op->kind == REMOVE || op->kind == REMOVE_TREE;
     struct attributes attributes;
@@ -248,6 +248,21 @@ rows_note(struct journal *self, const struct op *op)
         put(self, op, (struct catalog_row){ .path = op->path, .kind = REMOVE });
     if (op->kind == RENAME)
         catalog_rename_put(self->catalog, op->path, op->to, op->seq);
+}
+
+/*
+ * Read the clock only once, as a replay does. Otherwise a lost row would end a moment before its
+ * successor begins, and a restore to just before a removal would find neither.
+ *
+ * Test: a_lost_row_lasts_until_the_next_change, in content_by_hash_story.py.
+ */
+void
+rows_note(struct journal *self, const struct op *op)
+{
+    struct op dated = *op;
+
+    dated.leader_row.changed_ns = op_changed_ns(op);
+    note_dated(self, &dated);
 }
 
 /*

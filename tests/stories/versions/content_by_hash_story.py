@@ -148,6 +148,20 @@ def test_a_directory_that_was_renamed_unseen_comes_back_under_its_new_name(site,
     assert done.returncode <= doubts and files(site.path("source/Rome")) == IN_ROME, done.stderr
 
 
+def test_a_lost_row_lasts_until_the_next_change(site):
+    begin(site)
+    rename_unseen(site)
+    overwrite(site, ["Rome/a.jpg"])
+    remove(site, "Rome/deep")
+    await_seen(site)
+    resume(site)
+    for name in "a.jpg", "deep/c.txt":
+        next_ns = versions(site, URI + "/Rome/" + name)[0]["since_ns"]
+        for at_ns, has_hash in (next_ns - 1, 1), (next_ns, 0):
+            found = past(site, TOP + "/Rome/" + name, at_ns, hash=hashlib.sha256(IN_ROME[name]).digest())
+            same(sum(entry[HAS_HASH] for entry in found), has_hash, name)
+
+
 def test_files_that_were_renamed_and_removed_unseen_are_listed_as_deleted(site):
     begin(site)
     rename_unseen(site)
