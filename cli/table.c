@@ -235,19 +235,21 @@ static const struct command rescue_commands[] = {
         .details =
             "To find a deleted file, use 'knarr ls --deleted'. To get a version back, give its\n"
             "time to 'knarr restore --at'. To look at it first, use 'knarr cat --at'." },
-    { "restore", "PATH|--all [--at TIME [--overwrite]]",
+    { "restore", "PATH... | --all [--at TIME [--overwrite [--delete]]]",
         "Bring deleted files back, or all files as of --at TIME",
         "knarr restore ~/Pictures/2023\n"
         "knarr restore notes/todo.txt --at yesterday --overwrite\n"
+        "knarr restore /srv/volumes/app --at 2h --consistent --overwrite\n"
         "knarr restore photos --at 2h --dry-run\n"
         "knarr restore --all --at '2026-05-12 10:00' --overwrite",
-        TAKES_PATHS, 0, 1, .run = run_restore, .options = restore_options,
+        TAKES_PATHS, 0, MANY, .run = run_restore, .options = restore_options,
         .details =
             "\n"
             "A deleted file or directory needs no time. For a directory that still exists, you\n"
             "get a list of when files were deleted there. For an earlier version of a file, give\n"
             "--overwrite, and a time at which it was still right; 'knarr versions PATH' lists\n"
-            "the times. Nothing is deleted, and what is replaced is named and kept.\n"
+            "the times. --delete also takes away what came later, and so does --consistent with\n"
+            "--overwrite. What is replaced or taken away is named and kept.\n"
             "\n"
             "In a watched folder, the files go back into that folder with their owners and ACLs,\n"
             "so run the command on its machine. The server must be running. If a disk or the\n"

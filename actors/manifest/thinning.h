@@ -27,14 +27,13 @@
  * goes back, and it skips the days without a session. So neither a wrong date nor months in a
  * drawer can end all versions at once.
  */
+#include "base/names/history_scope.h"
 #include <stdbool.h>
 #include <stdint.h>
 
 #define SECOND_NS UINT64_C(1000000000)
 #define HOUR_NS (3600 * SECOND_NS)
 #define DAY_NS (24 * HOUR_NS)
-
-enum { DAILY_VERSIONS = 3 }; /* so many stay from the start of each day, and from its end */
 
 /* Return the time of use between two readings of the wall clock. Keeps the time of day. */
 uint64_t thinning_use_between(uint64_t earlier_ns, uint64_t now_ns);

@@ -20,4 +20,7 @@ enum history_rows {
     ROWS_ALL,     /* every change of each path, the newest first */
 };
 
+/* Thinning spares so many versions of a file from the start of each day, and from its end. */
+enum { DAILY_VERSIONS = 3 };
+
 #endif

@@ -148,16 +148,6 @@ call_free_uri(struct knarr_entry *entry)
     free((void *) (uintptr_t) entry->uri);
 }
 
-bool
-described_take(void *context, const struct knarr_entry *entry)
-{
-    struct described *self = context;
-
-    self->entry = *entry;
-    snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
-    return true;
-}
-
 enum outcome
 call_path(const char *uri, char path[PATH_BYTES_MAX + 1], struct report *report)
 {

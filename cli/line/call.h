@@ -10,6 +10,7 @@
 
 #include "base/names/uri.h"
 #include "cli/output/delay.h"
+#include "client/described.h"
 #include "client/knarr.h"
 
 #include <popt.h>
@@ -96,14 +97,6 @@ bool call_uri_is_within(const char *uri, const char *outer_uri);
 bool call_copy_entry(void *into, const struct knarr_entry *);         /* without the texts */
 bool call_copy_entry_and_uri(void *into, const struct knarr_entry *); /* with `uri`, on the heap */
 void call_free_uri(struct knarr_entry *);
-
-/* The answer of knarr_describe or knarr_describe_copy, kept after the callback. */
-struct described {
-    struct knarr_entry entry; /* without the texts */
-    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
-};
-
-bool described_take(void *described, const struct knarr_entry *);
 
 /*
  * Connect like call_connect(), but leave a failure of the connection in the result.  False: the

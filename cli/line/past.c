@@ -7,8 +7,8 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/shell.h"
+#include "base/text_set.h"
 #include "cli/line/options.h"
-#include "cli/line/text_set.h"
 #include "cli/line/watched_path.h"
 #include "cli/output/text.h"
 
@@ -54,9 +54,9 @@ struct coverage {
     uint64_t point_ns; /* the newest */
 };
 
-/* Say once that a backup has not answered. A backup may fail at any page of a listing. */
-static void
-note_failure(void *context, const struct earlier_backup *backup)
+/* A backup may fail at any page of a listing. */
+void
+past_note_failure(void *context, const struct earlier_backup *backup)
 {
     bool is_printed = false;
 
@@ -81,7 +81,7 @@ note_backup(void *context, const struct earlier_backup *backup)
     self->backups++;
     self->has_versions |= backup->keep_days > 0;
     self->point_ns = backup->point_ns > self->point_ns ? backup->point_ns : self->point_ns;
-    note_failure(NULL, backup);
+    past_note_failure(NULL, backup);
     if (!*backup->failure && (!backup->covers || backup->keep_days == 0))
         bytes_add(&past.warnings, (struct view){ warning, strlen(warning) + 1 });
     free(warning);
@@ -275,18 +275,11 @@ note_uncertainty(const struct earlier_listing *listing, const struct knarr_resul
         past_note_uncertainty();
 }
 
-void
-past_note_gap(const char *name)
+static void
+note_gap(const char *name)
 {
     if (text_set_add(&past.gaps, name))
         call_failed("%s may have had a version at that time that no backup has", name);
-}
-
-enum knarr_outcome
-past_list(struct knarr *knarr, struct earlier_listing *listing, struct knarr_result *result)
-{
-    listing->on_backup = note_failure;
-    return earlier_list(knarr, listing, result);
 }
 
 static bool
@@ -365,7 +358,7 @@ note_gap_and_visit(void *context, const struct earlier_entry *found)
     if (!*uri)
         return true;
     if (found->has_gap)
-        past_note_gap(watched_path_name(uri).text);
+        note_gap(watched_path_name(uri).text);
     if (is_missed_directory(self->knarr, found)) {
         directory.exists = directory.entry.is_directory = true;
         directory.entry.mode = S_IRWXU;
@@ -380,8 +373,8 @@ past_visit(struct knarr *knarr, const char *path, enum history_scope scope,
     bool (*visit)(void *context, const struct earlier_entry *), void *context,
     struct knarr_result *result)
 {
-    struct earlier_listing listing = { past.time, path, scope, note_gap_and_visit, note_failure,
-        .context = &(struct visitor){ knarr, visit, context } };
+    struct earlier_listing listing = { past.time, path, scope, note_gap_and_visit,
+        past_note_failure, .context = &(struct visitor){ knarr, visit, context } };
 
     earlier_list(knarr, &listing, result);
     note_uncertainty(&listing, result);
@@ -393,7 +386,7 @@ past_visit_rows(struct knarr *knarr, const char *path, enum history_scope scope,
     enum history_rows rows, bool (*visit)(void *context, const struct earlier_entry *),
     void *context, struct knarr_result *result)
 {
-    struct earlier_listing listing = { past.time, path, scope, visit, note_failure, context,
+    struct earlier_listing listing = { past.time, path, scope, visit, past_note_failure, context,
         .rows = rows };
 
     (rows == ROWS_LAST ? earlier_list_deleted : earlier_list)(knarr, &listing, result);

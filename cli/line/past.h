@@ -40,16 +40,10 @@ enum knarr_outcome past_stat_for_download(struct knarr *, const char *uri, knarr
 enum knarr_outcome past_ls_for_download(struct knarr *, const char *uri, knarr_found *,
     void *context, struct knarr_result *);
 
-/*
- * Like earlier_list(), but name the backups that do not answer. The caller reports the two doubts
- * itself, with past_note_uncertainty() and past_note_gap().
- */
-enum knarr_outcome past_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
-/*
- * Note that no backup reaches the time, or that a file may have had a version that none has seen.
- */
+/* For a listing's `on_backup`: say once that a backup has not answered. */
+void past_note_failure(void *unused, const struct earlier_backup *);
+/* Note that no backup reaches the time. */
 void past_note_uncertainty(void);
-void past_note_gap(const char *name);
 
 /*
  * Return false, with a reason, if `get --at` would replace a file of a watched folder with a guess.

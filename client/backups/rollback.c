@@ -59,10 +59,17 @@ note_hash(void *comparison, const struct earlier_entry *found)
     return true;
 }
 
+/* An encrypted backup's row has a keyed hash, which only the server can compare. */
 bool
-rollback_had_content(struct rollback *self, const char *path, struct view hash)
+rollback_has_hash(struct rollback *self, const struct earlier_entry *earlier, struct view hash)
 {
-    return compare(&(struct comparison){ self, path, .hash = hash },
+    struct view row = earlier->row;
+    struct message message;
+
+    if (hash.length > 0 && message_next(&row, &message) && message.tag == ITEM &&
+        view_equal(message.item.hash, hash))
+        return true;
+    return compare(&(struct comparison){ self, earlier->path, .hash = hash },
         (struct earlier_listing){ self->time, .on_entry = note_hash });
 }
 
@@ -105,18 +112,6 @@ rollback_keeps_content(struct rollback *self, const char *path, struct view hash
 
 /* ---- what the primary has ------------------------------------------------------------------- */
 
-struct file {
-    struct rollback *rollback;
-    const char *uri;
-    const struct earlier_entry *earlier;
-    struct knarr_entry present;       /* without its texts */
-    uint8_t hash[CONTENT_HASH_BYTES]; /* of the present bytes; zeros: unknown */
-
-    uint64_t offset; /* of the next read */
-    char *into;
-    struct knarr_result read;
-};
-
 static bool
 copy_entry(void *into, const struct knarr_entry *entry)
 {
@@ -126,7 +121,7 @@ copy_entry(void *into, const struct knarr_entry *entry)
 
 /* Hash the present file. Another program may have changed the bytes, so the catalog is not asked. */
 static struct view
-present_hash(struct file *self)
+present_hash(struct rollback_path *self)
 {
     const struct knarr_read_options options = { KNARR_PRIMARY, .version = self->present.version };
     struct content_hash *hash = content_hash_new();
@@ -153,21 +148,22 @@ rollback_is_answer(const struct rollback *self, const struct knarr_entry *presen
 }
 
 bool
-rollback_is_needless(struct rollback *self, const char *uri, const struct earlier_entry *earlier)
+rollback_is_intact(struct rollback_path *self)
 {
-    struct file file = { .rollback = self, .uri = uri };
-    struct knarr_result result;
-    char hash[sizeof file.present.hash];
+    char hash[sizeof self->present.hash];
 
-    knarr_describe(self->writer, uri, copy_entry, &file.present, &result);
-    knarr_result_clear(&result);
-    if (!rollback_is_answer(self, &file.present, earlier))
-        return false;
-    if (file.present.is_directory)
+    if (self->present.is_directory)
         return true;
-    present_hash(&file);
-    hex_write(hash, file.hash, sizeof file.hash);
-    return strcmp(hash, file.present.hash) == 0;
+    present_hash(self);
+    hex_write(hash, self->hash, sizeof self->hash);
+    return strcmp(hash, self->present.hash) == 0;
+}
+
+bool
+rollback_has_earlier(struct rollback_path *self, const struct earlier_entry *earlier)
+{
+    return self->present.size == earlier->entry.size &&
+        rollback_has_hash(self->rollback, earlier, present_hash(self));
 }
 
 static enum content_match
@@ -176,24 +172,36 @@ match_if(bool is_same)
     return is_same ? CONTENT_SAME : CONTENT_DIFFERENT;
 }
 
+/* `earlier` is the version to compare the file with; NULL: it differs. */
 static enum rollback_action
-examine(struct file *self)
+examine(struct rollback_path *self, const struct earlier_entry *earlier)
 {
     struct rollback *rollback = self->rollback;
-    const char *path = self->earlier->path;
     struct rollback_facts facts = { .may_overwrite = rollback->overwrites,
         .may_set_aside = rollback->sets_aside && !self->present.is_placeholder,
         .is_directory = self->present.is_directory,
-        .has_same_size = self->present.size == self->earlier->entry.size };
+        .has_same_size = earlier && self->present.size == earlier->entry.size };
 
+    if (!self->present.uri)
+        return ROLLBACK_CREATE;
     if (rollback_decide(facts) == ROLLBACK_COMPARE_EARLIER)
-        facts.earlier = match_if(rollback_had_content(rollback, path, present_hash(self)));
+        facts.earlier = match_if(rollback_has_earlier(self, earlier));
     if (rollback_decide(facts) == ROLLBACK_COMPARE_BACKUP)
-        facts.backup = match_if(rollback_keeps_content(rollback, path, present_hash(self)));
+        facts.backup = match_if(rollback_keeps_content(rollback, self->path, present_hash(self)));
     return rollback_decide(facts);
 }
 
 /* ---- files ---------------------------------------------------------------------------------- */
+
+/* The read of an earlier file, while we write it. */
+struct file {
+    struct rollback *rollback;
+    const struct earlier_entry *earlier;
+    uint64_t version; /* that it replaces */
+    uint64_t offset;  /* of the next read */
+    char *into;
+    struct knarr_result read;
+};
 
 static bool
 take_bytes(void *file, const void *bytes, size_t length, uint64_t size)
@@ -227,9 +235,9 @@ static void
 write_earlier(struct file *self, struct knarr_result *result)
 {
     const struct knarr_entry *earlier = &self->earlier->entry;
-    const struct knarr_write_options options = { .how = self->present.version ? KNARR_REPLACE
-                                                                              : KNARR_CREATE,
-        .version = self->present.version,
+    const struct knarr_write_options options = { .how =
+                                                     self->version ? KNARR_REPLACE : KNARR_CREATE,
+        .version = self->version,
         .attributes = earlier->attributes,
         .mode = earlier->mode,
         .mtime_ns = earlier->mtime_ns > 0 ? earlier->mtime_ns : 1 };
@@ -261,30 +269,50 @@ describe(struct rollback *self, const char *uri, struct knarr_entry *present,
     return result->outcome == KNARR_DONE;
 }
 
+static void
+carry_out(struct rollback_path *self, enum rollback_action action,
+    const struct earlier_entry *earlier, struct knarr_result *result)
+{
+    struct rollback *rollback = self->rollback;
+    struct file file = { rollback, earlier, .version = self->present.version };
+
+    if (action == ROLLBACK_SET_ASIDE &&
+        pages_ask(rollback->writer,
+            &(struct message){ .tag = SET_ASIDE, .set_aside.uri = view_of(self->uri) },
+            &rollback->aside) != KNARR_DONE)
+        *result = rollback->aside;
+    else if (action >= ROLLBACK_CREATE && earlier)
+        write_earlier(&file, result);
+    else if (action >= ROLLBACK_CREATE)
+        knarr_remove(rollback->writer, self->uri, false,
+            &(struct knarr_write_options){ .version = file.version }, result);
+    if (file.read.outcome == KNARR_RETRY && strcmp(file.read.cause, cause_name(CAUSE_DAMAGED)) == 0)
+        write_earlier(&file, result); /* the server now looks for another copy */
+    self->is_unreadable = file.read.outcome != KNARR_DONE;
+}
+
+enum rollback_action
+rollback_replace(struct rollback_path *self, const struct earlier_entry *earlier,
+    struct knarr_result *result)
+{
+    const enum rollback_action action = examine(self, NULL);
+
+    carry_out(self, action, earlier, result);
+    if (!earlier && action >= ROLLBACK_CREATE && result->outcome == KNARR_DONE)
+        self->present = (struct knarr_entry){ .uri = NULL };
+    return action;
+}
+
 enum rollback_action
 rollback_file(struct rollback *self, const struct earlier_entry *earlier,
     struct knarr_result *result)
 {
-    const char *uri = earlier->entry.uri;
-    struct file file = { .rollback = self, .uri = uri, .earlier = earlier };
+    struct rollback_path path = { self, earlier->path, .uri = earlier->entry.uri };
     const enum rollback_action action =
-        describe(self, uri, &file.present, result) && file.present.uri ? examine(&file)
-                                                                       : ROLLBACK_CREATE;
+        describe(self, path.uri, &path.present, result) ? examine(&path, earlier) : ROLLBACK_CREATE;
 
-    if (self->is_dry || result->outcome != KNARR_DONE)
-        return action;
-    if (action == ROLLBACK_UNCHANGED && self->overwrites &&
-        file.present.mode != earlier->entry.mode)
-        knarr_chmod(self->writer, uri, earlier->entry.mode, NULL, result);
-    if (action == ROLLBACK_SET_ASIDE &&
-        pages_ask(self->writer,
-            &(struct message){ .tag = SET_ASIDE, .set_aside.uri = view_of(uri) },
-            &self->aside) != KNARR_DONE)
-        *result = self->aside;
-    else if (action >= ROLLBACK_CREATE)
-        write_earlier(&file, result);
-    if (file.read.outcome == KNARR_RETRY && strcmp(file.read.cause, cause_name(CAUSE_DAMAGED)) == 0)
-        write_earlier(&file, result); /* the server now looks for another copy */
+    if (result->outcome == KNARR_DONE && !self->is_dry)
+        carry_out(&path, action, earlier, result);
     return action;
 }
 

@@ -7,7 +7,7 @@
  *
  *     the primary has      without `overwrites`   with `overwrites`
  *     no such file         restored               restored
- *     the same content     nothing                gets the earlier mode
+ *     the same content     nothing                nothing
  *     other content        stays                  replaced, if a backup keeps that content
  *                                                 as a version, or the primary sets it aside
  *
@@ -15,6 +15,7 @@
  * first, and always end with rollback_finish().
  */
 
+#include "base/content_hash.h"
 #include "client/backups/earlier.h"
 
 /* ---- the decision --------------------------------------------------------------------------- */
@@ -69,18 +70,31 @@ struct rollback {
  */
 bool rollback_is_answer(const struct rollback *, const struct knarr_entry *present,
     const struct earlier_entry *earlier);
-/* Like rollback_is_answer(), but look the entry up, and also check a file against its hash. */
-bool rollback_is_needless(struct rollback *, const char *uri, const struct earlier_entry *earlier);
 
-/* Return true if the path had the content with this SHA-256 at the chosen time. */
-bool rollback_had_content(struct rollback *, const char *path, struct view hash);
+/* Return true if a version of the chosen time has the content with this SHA-256. */
+bool rollback_has_hash(struct rollback *, const struct earlier_entry *, struct view hash);
 /*
  * Return true if a backup that keeps versions has this content at the path, and has just verified
  * it.
  */
 bool rollback_keeps_content(struct rollback *, const char *path, struct view hash);
 
-/* Restore a file. The action counts only if the result is KNARR_DONE. */
+/* A path of the primary, while we examine and replace its file. */
+struct rollback_path {
+    struct rollback *rollback;
+    const char *path, *uri;
+    struct knarr_entry present;       /* without its texts; `uri` is NULL if there is none */
+    uint8_t hash[CONTENT_HASH_BYTES]; /* of the present bytes; zeros: not read yet */
+    bool is_unreadable;               /* the earlier file, at the last attempt */
+};
+
+bool rollback_is_intact(struct rollback_path *); /* its bytes have the hash of its row */
+bool rollback_has_earlier(struct rollback_path *, const struct earlier_entry *);
+/* Write the earlier file, or with NULL remove the present one, by the last row of the table above. */
+enum rollback_action rollback_replace(struct rollback_path *, const struct earlier_entry *,
+    struct knarr_result *);
+
+/* Restore a file in all these steps. The action counts only if the result is KNARR_DONE. */
 enum rollback_action rollback_file(struct rollback *, const struct earlier_entry *,
     struct knarr_result *);
 /* Create a missing directory. Until rollback_finish(), its owner may write. */

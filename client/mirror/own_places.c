@@ -18,17 +18,24 @@ is_place(struct view directory)
 }
 
 bool
+own_places_have(const char *directory)
+{
+    const struct view name = view_of(local_name(directory));
+
+    return is_place(view_of(directory)) || view_is(name, INTERNAL_PREFIX) ||
+        view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
+}
+
+bool
 own_places_leave_out(struct copy_plan *self, const struct copy_item *item)
 {
-    const struct view name = view_of(local_name(item->path));
     char *path;
     bool is_own;
 
     if (!self->is_upload || (!item->is_directory && !item->is_secret))
         return false;
     path = copy_path(self, item);
-    is_own = item->is_secret || is_place(view_of(path)) || view_is(name, INTERNAL_PREFIX) ||
-        view_begins(name, INTERNAL_PREFIX ".old-") || view_is(name, HASH_CACHE_DIRECTORY);
+    is_own = item->is_secret || own_places_have(path);
     if (is_own) {
         frontend_notice(self->frontend, "%s is left out: %s", path,
             item->is_secret ? "it contains knarr's secret keys or settings"

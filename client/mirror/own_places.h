@@ -7,6 +7,8 @@
 
 #include "client/mirror/copy_plan.h"
 
+/* Return true if a local directory is a place, or has the state of a server or of this command. */
+bool own_places_have(const char *directory);
 /*
  * Return true, with a notice, if an upload meets a secret, a place, or the state of a server
  * or of this command.

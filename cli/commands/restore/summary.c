@@ -11,9 +11,9 @@
  */
 #include "cli/commands/restore/restore.h"
 
-#include "base/memory.h"
 #include "base/system/nofollow.h"
 #include "cli/output/text.h"
+#include "client/tree/local.h"
 #include "client/tree/shared_sync.h"
 
 #include <errno.h>
@@ -23,46 +23,52 @@
 #include <unistd.h>
 
 static const char *const headings[SUMMARY_KINDS] = {
-    [SUMMARY_CREATED] = "Brought back",
-    [SUMMARY_REPLACED] = "Replaced, with the newer content kept as a version",
+    [RESTORE_CREATED] = "Brought back",
+    [RESTORE_REPLACED] = "Replaced, with the newer content kept as a version",
     [SUMMARY_SET_ASIDE] = "Replaced, with the newer content set aside",
-    [SUMMARY_MODE] = "Given the earlier mode",
-    [SUMMARY_OWNER] = "Given the earlier owner, ACL or attributes",
-    [SUMMARY_GROWN] = "Left, because nothing was lost",
-    [SUMMARY_SKIPPED] = "Not replaced",
-    [SUMMARY_FAILED] = "Not restored",
-    [SUMMARY_OLDER] = "In an older version, because no backup has the wanted one",
-    [SUMMARY_DOUBTED] = "Perhaps not as at that time",
-    [SUMMARY_NEWER] = "New since that time, and not deleted",
-    [SUMMARY_YOUNGER] = "New since that time, and perhaps damaged",
-    [SUMMARY_UNVOUCHED] = "Perhaps forged by a worker or a bucket",
+    [RESTORE_DELETED] = "Deleted, and kept as a version",
+    [SUMMARY_MOVED_AWAY] = "Deleted, and set aside",
+    [RESTORE_MODE_SET] = "Given the earlier mode",
+    [RESTORE_OWNERS_SET] = "Given the earlier owner",
+    [RESTORE_ATTRIBUTES_SET] = "Given the earlier ACL or attributes",
+    [RESTORE_NEWER] = "New since that time, and not deleted",
+    [RESTORE_CHANGED] = "Not replaced",
+    [RESTORE_BLOCKED] = "Hidden by a directory",
+    [RESTORE_IN_USE] = "In use",
+    [RESTORE_UNKNOWN] = "Not deleted, because the backups lack that time",
+    [RESTORE_UNSEEN] = "Not deleted, because they may be older",
+    [RESTORE_FAILED] = "Not restored",
+    [RESTORE_OLDER] = "In an older version, because no backup has the wanted one",
+    [RESTORE_DOUBTED] = "Perhaps not as at that time",
+    [RESTORE_SHARED] = "With the old content still in another place",
+    [RESTORE_UNVOUCHED] = "Perhaps forged by a worker or a bucket",
 };
 
 struct summary {
-    struct restore *restore;
+    struct restore_command *restore;
     struct {
         uint64_t count;
         char *samples[SAMPLES_MAX];
     } kinds[SUMMARY_KINDS];
 
-    int directory, fd;        /* .knarr, and the list; -1 until the first line */
-    char *name, *path;        /* of the list */
-    char *interrupt_text;     /* says where it is */
-    struct bytes lines;       /* that it has, in case we must print them */
-    bool is_printed;          /* instead of written */
-    struct stat top;          /* of the folder */
-    bool names_foreign_files; /* in a directory that does not belong to the folder's owner */
+    int top_fd, directory, fd; /* the folder, .knarr, and the list; -1 until the first line */
+    char *name, *path;         /* of the list */
+    char *interrupt_text;      /* says where it is */
+    struct bytes lines;        /* that it has, in case we must print them */
+    bool is_printed;           /* instead of written */
+    struct stat top;           /* of the folder */
+    bool names_foreign_files;  /* in a directory that does not belong to the folder's owner */
 };
 
 struct summary *
-summary_new(struct restore *restore)
+summary_new(struct restore_command *restore)
 {
     struct summary *self = memory_new(sizeof *self);
 
-    *self = (struct summary){ restore, .directory = -1, .fd = -1 };
-    self->name = memory_print("restore-%s.txt", restore->folder.time);
+    *self = (struct summary){ restore, .top_fd = -1, .directory = -1, .fd = -1 };
+    self->name = memory_print("restore-%s.txt", restore->run_name);
     self->path =
-        memory_print("%s/" INTERNAL_PREFIX "/%s", restore->folder.settings->directory, self->name);
+        memory_print("%s/" INTERNAL_PREFIX "/%s", restore->options.folder->directory, self->name);
     self->interrupt_text = memory_print("\nThe files so far are listed in %s\n", self->path);
     return self;
 }
@@ -73,11 +79,9 @@ summary_new(struct restore *restore)
 static bool
 create_list(struct summary *self)
 {
-    const int top_fd = self->restore->folder.top_fd;
-
-    errno = ENOENT;
-    if (top_fd >= 0 && fstat(top_fd, &self->top) == 0)
-        self->directory = local_make_private_directory(top_fd, INTERNAL_PREFIX, &self->top);
+    self->top_fd = local_open_top(self->restore->options.folder->directory);
+    if (self->top_fd >= 0 && fstat(self->top_fd, &self->top) == 0)
+        self->directory = local_make_private_directory(self->top_fd, INTERNAL_PREFIX, &self->top);
     if (self->directory >= 0)
         self->fd = openat(self->directory, self->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
             S_IRUSR | S_IWUSR);
@@ -139,15 +143,15 @@ write_line(struct summary *self, const char *line)
 static bool
 is_below_foreign_directory(const struct summary *self, const char *path)
 {
-    const struct restore_folder *folder = &self->restore->folder;
-    char *above = memory_print("%s", restore_folder_below_top(folder, path));
+    const char *below = path + strlen(self->restore->options.copy);
+    char *above = memory_print("%s", below + (*below == '/'));
     bool is_foreign = false;
     struct stat found;
 
     for (char *slash = strrchr(above, '/'); slash && !is_foreign; slash = strrchr(above, '/')) {
         *slash = '\0';
         is_foreign =
-            !nofollow_stat(folder->top_fd, above, &found) || found.st_uid != self->top.st_uid;
+            !nofollow_stat(self->top_fd, above, &found) || found.st_uid != self->top.st_uid;
     }
     free(above);
     return is_foreign;
@@ -177,18 +181,18 @@ close_list(struct summary *self)
 /* ---- the summary ----------------------------------------------------------------------------- */
 
 bool
-summary_has_enough(const struct summary *self, enum summary_kind kind)
+summary_has_enough(const struct summary *self, unsigned kind)
 {
     return self && self->kinds[kind].count >= SAMPLES_MAX;
 }
 
 void
-summary_add(struct summary *self, enum summary_kind kind, const char *path, const char *line,
+summary_add(struct summary *self, unsigned kind, const char *path, const char *line,
     const char *sample)
 {
-    if (!summary_has_enough(self, kind))
+    if (headings[kind] && !summary_has_enough(self, kind))
         self->kinds[kind].samples[self->kinds[kind].count] = memory_print("%s", sample);
-    self->kinds[kind].count++;
+    self->kinds[kind].count += headings[kind] != NULL;
     if (self->is_printed) {
         progress_end(&self->restore->progress);
         text_line(stdout, "%s", line);
@@ -201,12 +205,17 @@ summary_add(struct summary *self, enum summary_kind kind, const char *path, cons
 }
 
 static void
-print_kind(struct summary *self, enum summary_kind kind)
+print_kind(struct summary *self, unsigned kind)
 {
     const uint64_t count = self->kinds[kind].count;
+    const bool is_given_up =
+        self->restore->options.gives_up && (kind == RESTORE_REPLACED || kind == RESTORE_DELETED);
+    const char *heading = !is_given_up ? headings[kind]
+        : kind == RESTORE_DELETED      ? "Deleted"
+                                       : "Replaced";
     char number[TEXT_FIELD_BYTES];
 
-    printf("%s: %s file%s\n", headings[kind], text_count(count, number), count == 1 ? "" : "s");
+    printf("%s: %s file%s\n", heading, text_count(count, number), count == 1 ? "" : "s");
     for (size_t i = 0; i < count && i < SAMPLES_MAX; i++) {
         text_line(stdout, "    %s", self->kinds[kind].samples[i]);
         free(self->kinds[kind].samples[i]);
@@ -224,13 +233,15 @@ summary_end(struct summary **summary)
         return;
     if (self->fd >= 0)
         close_list(self);
-    for (enum summary_kind kind = 0; kind < SUMMARY_KINDS; kind++)
+    for (unsigned kind = 0; kind < SUMMARY_KINDS; kind++)
         if (self->kinds[kind].count > 0)
             print_kind(self, kind);
     if (self->lines.length > 0)
         text_line(stdout, "The whole list is in %s", self->path);
     if (self->directory >= 0)
         close(self->directory);
+    if (self->top_fd >= 0)
+        close(self->top_fd);
     bytes_free(&self->lines);
     free(self->interrupt_text);
     free(self->path);

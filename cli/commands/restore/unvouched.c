@@ -15,13 +15,12 @@
  */
 #include "cli/commands/restore/restore.h"
 
-#include "base/memory.h"
+#include "base/text_set.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define WARNING "%s may be forged by a worker or a bucket"
 
@@ -30,25 +29,18 @@ struct unvouched {
     struct summary *list; /* if the restore has no summary; or NULL */
 };
 
-bool
-restore_is_unvouched(const struct earlier_entry *earlier, const struct knarr_entry *present)
-{
-    return earlier->is_unvouched && geteuid() == 0 &&
-        !(present->uri && earlier_is_same(earlier, present));
-}
-
 static void
-add_to_list(struct restore *self, struct summary *list, const char *path)
+add_to_list(struct restore_command *self, struct summary *list, const char *path)
 {
     char *name = restore_name(self, path), *line = memory_print(WARNING, name);
 
-    summary_add(list, SUMMARY_UNVOUCHED, path, line, name);
+    summary_add(list, RESTORE_UNVOUCHED, path, line, name);
     free(line);
     free(name);
 }
 
 static void
-begin_list(struct restore *self)
+begin_list(struct restore_command *self)
 {
     struct unvouched *all = self->unvouched;
 
@@ -58,7 +50,7 @@ begin_list(struct restore *self)
 }
 
 static void
-print_warning(struct restore *self, const char *path)
+print_warning(struct restore_command *self, const char *path)
 {
     char *name = restore_name(self, path);
 
@@ -68,7 +60,7 @@ print_warning(struct restore *self, const char *path)
 }
 
 void
-restore_note_unvouched(struct restore *self, const char *path)
+restore_note_unvouched(struct restore_command *self, const char *path)
 {
     struct unvouched *all;
 
@@ -79,14 +71,14 @@ restore_note_unvouched(struct restore *self, const char *path)
         return;
     if (self->summary || all->list)
         add_to_list(self, self->summary ? self->summary : all->list, path);
-    else if (self->rollback.is_dry || HASH_COUNT(all->paths) <= SAMPLES_MAX)
+    else if (self->options.is_dry || HASH_COUNT(all->paths) <= SAMPLES_MAX)
         print_warning(self, path);
     else
         begin_list(self);
 }
 
 static void
-print_json(struct restore *self)
+print_json(struct restore_command *self)
 {
     const struct text_set *each = self->unvouched ? self->unvouched->paths : NULL;
 
@@ -101,7 +93,7 @@ print_json(struct restore *self)
 }
 
 static void
-print_count(const struct restore *self)
+print_count(const struct restore_command *self)
 {
     const unsigned count = HASH_COUNT(self->unvouched->paths);
     char number[TEXT_FIELD_BYTES];
@@ -110,16 +102,16 @@ print_count(const struct restore *self)
     call_notice("warning: only a worker or a bucket without encryption vouches for %s file%s that "
                 "root %s. If you do not trust that backup, check %s",
         text_count(count, number), count == 1 ? "" : "s",
-        self->rollback.is_dry ? "would create or change" : "has created or changed",
+        self->options.is_dry ? "would create or change" : "has created or changed",
         count == 1 ? "it" : "them");
 }
 
 void
-restore_end_unvouched(struct restore *self)
+restore_end_unvouched(struct restore_command *self)
 {
     struct unvouched *all = self->unvouched;
 
-    if (options.json && self->folder.settings)
+    if (options.json && self->options.folder)
         print_json(self);
     if (!all)
         return;

@@ -5,17 +5,22 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <linux/magic.h>
+#include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #define UNCHANGED ((uint32_t) -1)
+
+enum { OVERFLOW_ID = 65534 }; /* what stat() shows for a number that is not mapped */
 
 struct change {
     const struct metadata *wanted;
     struct metadata found;
     int fd;
     bool blames_disk; /* for a refusal, which root would get, too */
+    bool is_unmapped; /* this user namespace lacks a number, of the entry or of `wanted` */
     unsigned shortfalls;
     int error;
 };
@@ -143,13 +148,14 @@ static bool
 set_owner(struct change *self, enum principal_kind kind)
 {
     const uint32_t id = self->wanted->owners[kind].id;
+    int error = 0;
 
-    return !has_other(&self->found, self->wanted, kind) ||
-        check(self,
-            fchownat(self->fd, "", kind == PRINCIPAL_USER ? id : UNCHANGED,
-                kind == PRINCIPAL_GROUP ? id : UNCHANGED, AT_EMPTY_PATH) == 0
-                ? 0
-                : errno);
+    if (has_other(&self->found, self->wanted, kind) &&
+        fchownat(self->fd, "", kind == PRINCIPAL_USER ? id : UNCHANGED,
+            kind == PRINCIPAL_GROUP ? id : UNCHANGED, AT_EMPTY_PATH) != 0)
+        error = errno;
+    self->is_unmapped |= error == EINVAL;
+    return check(self, error);
 }
 
 static bool
@@ -173,13 +179,43 @@ narrow_for_any_group(const struct metadata *wanted)
     return (mode & ~(mode_t) (S_ISGID | S_IRWXG | S_IRWXO)) | for_all << 3 | for_all;
 }
 
-static void
-note_refusal(struct change *self, bool costs_access)
+/*
+ * Return true if only the disk can keep us from setting an owner. Being root is not enough: a container
+ * may have dropped the capability or lack the number, and a server of NFS may distrust us.
+ * Test: a_root_that_may_not_set_an_owner_fails, in restore_owners_story.py.
+ */
+static bool
+may_set_owners(const struct change *self)
 {
-    if (self->blames_disk || geteuid() == 0 || metadata_is_fixed(self->fd))
-        self->shortfalls |= SHORTFALL_DISK;
-    else if (costs_access)
-        self->shortfalls |= SHORTFALL_NEEDS_ROOT;
+    struct __user_cap_header_struct header = { .version = _LINUX_CAPABILITY_VERSION_3 };
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = {};
+
+    return !self->is_unmapped && syscall(SYS_capget, &header, sets) == 0 &&
+        sets[0].effective & 1U << CAP_CHOWN;
+}
+
+static bool
+is_on_nfs(int fd)
+{
+    struct statfs system;
+
+    return fstatfs(fd, &system) == 0 && system.f_type == NFS_SUPER_MAGIC;
+}
+
+/* `shortfalls` count unless the disk is to blame. */
+static void
+note_refusal(struct change *self, unsigned shortfalls)
+{
+    const bool blames_disk =
+        self->blames_disk || may_set_owners(self) || metadata_is_fixed(self->fd);
+
+    self->shortfalls |= blames_disk && !is_on_nfs(self->fd) ? SHORTFALL_DISK : shortfalls;
+}
+
+static unsigned
+needs_root_if(bool costs_access)
+{
+    return costs_access ? SHORTFALL_NEEDS_ROOT : 0;
 }
 
 /* Set all but the mode, and return the mode that then fits. */
@@ -196,10 +232,13 @@ set_all_but_mode(struct change *self)
     has_group = set_owner(self, PRINCIPAL_GROUP);
     if (!has_group) {
         mode = narrow_for_any_group(wanted);
-        note_refusal(self, mode != wanted->mode || wanted->access.count > 0);
+        note_refusal(self, needs_root_if(mode != wanted->mode || wanted->access.count > 0));
     }
     if (!set_owner(self, PRINCIPAL_USER))
-        note_refusal(self, wanted->owners[PRINCIPAL_USER].id != 0 && (mode >> 6 & ~mode & S_IRWXO));
+        note_refusal(self,
+            SHORTFALL_OWNER |
+                needs_root_if(
+                    wanted->owners[PRINCIPAL_USER].id != 0 && (mode >> 6 & ~mode & S_IRWXO)));
     if (!set_acl(self, &self->found.access, has_group ? &wanted->access : &none, ACL_ACCESS_XATTR))
         mode = acl_narrow(&wanted->access, mode);
     set_acl(self, &self->found.defaults, &wanted->defaults, ACL_DEFAULT_XATTR);
@@ -218,7 +257,7 @@ change_entry(struct change *self, const struct stat *before)
 
     self->blames_disk |= before->st_uid == geteuid();
     if (!set_mode(self, mode | (keeps_bits ? before->st_mode & (S_ISUID | S_ISGID) : 0)))
-        note_refusal(self, true);
+        note_refusal(self, SHORTFALL_NEEDS_ROOT);
     else if (fstat(self->fd, &after) == 0 && (after.st_mode ^ mode) & ACCESSPERMS)
         self->shortfalls |= SHORTFALL_DISK;
 }
@@ -234,10 +273,13 @@ metadata_apply(const struct metadata *wanted, int fd, bool is_new, unsigned *sho
     if ((before.st_mode ^ wanted->mode) & S_IFMT)
         return ESTALE; /* somebody has put another entry there */
     self.blames_disk = is_new && before.st_uid != geteuid();
+    self.is_unmapped = !is_new && before.st_uid == OVERFLOW_ID;
     self.error = metadata_read(&self.found, fd, &before);
     if (!self.error && S_ISLNK(before.st_mode)) {
-        if (!set_owner(&self, PRINCIPAL_GROUP) || !set_owner(&self, PRINCIPAL_USER))
-            note_refusal(&self, false);
+        if (!set_owner(&self, PRINCIPAL_GROUP))
+            note_refusal(&self, 0);
+        if (!set_owner(&self, PRINCIPAL_USER))
+            note_refusal(&self, SHORTFALL_OWNER);
     } else if (!self.error && metadata_differs(&self.found, wanted)) {
         change_entry(&self, &before);
     }

@@ -18,6 +18,7 @@ enum metadata_shortfall {
     SHORTFALL_NEEDS_ROOT = 1, /* somebody loses access, and root could prevent that */
     SHORTFALL_DISK = 2,       /* the disk has no owners, no modes or no ACLs */
     SHORTFALL_XATTR = 4,
+    SHORTFALL_OWNER = 8, /* the entry has another owner, although the disk has owners */
 };
 
 /* Return true if metadata_apply() would change the entry. */

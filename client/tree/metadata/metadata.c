@@ -452,8 +452,8 @@ metadata_parse(const struct knarr_entry *entry, const struct usual_owners *usual
 }
 
 void
-metadata_visit_principals(const struct metadata *self,
-    void (*each)(void *context, enum principal_kind, const struct principal *), void *context)
+metadata_visit_principals(struct metadata *self,
+    void (*each)(void *context, enum principal_kind, struct principal *), void *context)
 {
     const struct acl *const acls[] = { &self->access, &self->defaults, NULL };
     enum principal_kind kind;

@@ -109,8 +109,8 @@ bool metadata_relies_on_usual(const char *attributes);
 struct metadata metadata_parse(const struct knarr_entry *, const struct usual_owners *);
 
 /* Call `each` for the owner, the group, and all who are named in the ACLs. */
-void metadata_visit_principals(const struct metadata *,
-    void (*each)(void *context, enum principal_kind, const struct principal *), void *context);
+void metadata_visit_principals(struct metadata *,
+    void (*each)(void *context, enum principal_kind, struct principal *), void *context);
 /*
  * Decode the attribute at `*at`, which begins as 0, and advance that. Both buffers are replaced, and
  * `name->at` is a string. False: the end.

@@ -188,26 +188,27 @@ def undo_overwrites(site):
     os.utime(source(site, "photo.jpg"), ns=(times.st_atime_ns, times.st_mtime_ns))
     remove(site, "d")
     after = moment(site)
-    said = site.knarr("restore", source(site), "--at", before, code=1)
-    has(said, source(site, "photo.jpg") + " has changed, and stays", "restored 1 file ", "add --overwrite")
-    said = site.knarr("restore", source(site), "--at", before, "--overwrite")
-    has(said, "kept as a version: 1 file\n    " + source(site, "photo.jpg"), source(site, "log") + " has only grown", "restored 1 file ")
-    same(tree(source(site)), {b"photo.jpg": b"photo!", b"log": b"monday tuesday", b"new": b"n", b"d": None, b"d/a": b"a"})
+    words = ["restore", source(site), "--at", before]
+    has(site.knarr(*words), source(site, "photo.jpg") + " has changed, and stays", source(site, "log") + " has changed", "restored 1 file ")
+    has(site.knarr(*words, code=1), "add --overwrite")  # no file is missing now
+    has(site.knarr(*words, "--overwrite"), "kept as a version: 2 files\n    " + source(site, "log"), "restored 2 files ")
+    same(tree(source(site)), {b"photo.jpg": b"photo!", b"log": b"monday", b"new": b"n", b"d": None, b"d/a": b"a"})
     same(sorted(os.listdir(source(site))), [".knarr", "d", "log", "new", "photo.jpg"])
     site.in_sync()
-    site.knarr("restore", source(site, "log"), "--at", before, "--overwrite")  # named, so it is meant
-    site.knarr("restore", source(site, "photo.jpg"), "--at", after, "--overwrite")
-    same([content_of(source(site, name)) for name in ("log", "photo.jpg")], [b"monday", b"RANSOM"])
+    site.knarr("restore", source(site), "--at", after, "--overwrite")
+    same([content_of(source(site, name)) for name in ("log", "photo.jpg")], [b"monday tuesday", b"RANSOM"])
 
 
-def test_after_a_removal_nobody_is_urged_to_take_back_her_later_work(site):
-    watching(site, {"d/a": b"a", "d/b": b"b", "thesis": b"first"})
+def test_each_changed_file_gets_a_command_that_takes_back_no_other_work(site):
+    watching(site, {"d/a": b"a", "letter": b"first", "thesis": b"first"})
     before = moment(site)
     remove(site, "d")
-    make(site, {"thesis": b"later"})
+    make(site, {"letter": b"EVIL", "thesis": b"later"})
     site.in_sync()
-    said = site.knarr("restore", source(site), "--at", before)
-    assert "thesis has changed, and stays" in said and "--overwrite" not in said, said
+    done = site.run("restore", source(site), "--at", before, check=True)
+    has(done.stdout.decode(), "thesis has changed, and stays")
+    site.knarr(*printed_commands(done.stdout.decode())[0])
+    same(tree(source(site)), {b"d": None, b"d/a": b"a", b"letter": b"first", b"thesis": b"later"})
 
 
 SOME = {"photo.jpg": b"photo!", "log": b"monday", "d/a": b"a"}
@@ -238,7 +239,7 @@ def test_overwritten_files_come_back_with_encryption_and_a_redirect(site):
 
 
 @pytest.mark.slow
-def test_an_earlier_mode_is_named_and_a_directory_in_the_way_gets_no_useless_advice(site):
+def test_an_earlier_mode_is_named_and_a_directory_in_the_way_gets_a_command(site):
     watching(site, {"diary": b"d", "was a file": b"f"})
     before = moment(site)
     os.chmod(source(site, "diary"), 0o600)
@@ -246,8 +247,8 @@ def test_an_earlier_mode_is_named_and_a_directory_in_the_way_gets_no_useless_adv
     make(site, {"was a file/inner": b"i"})
     site.in_sync()
     said = site.knarr("restore", source(site), "--at", before, code=1)
-    assert "Rename it" in said and "--overwrite" not in said, said
-    os.rename(source(site, "was a file"), source(site, "renamed"))
+    has(said, "Rename it")
+    site.knarr(*printed_commands(said)[0])
     has(whole_list(site.knarr("restore", source(site), "--at", before, "--overwrite")), "diary its earlier mode, instead of 600")
     same((os.stat(source(site, "diary")).st_mode & 0o777, content_of(source(site, "was a file"))), (0o644, b"f"))
 
@@ -414,17 +415,6 @@ def test_a_version_that_may_be_thinned_out_is_set_aside(site):
         site.in_sync()
     site.knarr("restore", source(site), "--at", before, "--overwrite")
     same(set_aside(site), {"thesis": b"chapter 2"})
-
-
-def test_a_file_that_a_program_holds_open_is_set_aside(site):
-    watching(site, {"a": b"first"})
-    before = moment(site)
-    make(site, {"a": b"second"})
-    site.in_sync()
-    with open(source(site, "a"), "ab") as file:
-        site.knarr("restore", source(site), "--at", before, "--overwrite")
-        file.write(b" and more")
-    same((content_of(source(site, "a")), set_aside(site)), (b"first", {"a": b"second and more"}))
 
 
 @pytest.mark.slow

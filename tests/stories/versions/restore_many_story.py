@@ -138,7 +138,7 @@ def test_a_directory_whose_name_cannot_be_synced_fails_the_restore(site):
     os.makedirs(source(site, "d"))
     watching(site, {"stays": b"s"})
     lose_directory(site)
-    restore = under_strace(site, "-etrace=fsync", "-einject=fsync:error=EIO:when=1", words=["restore", source(site, "d")])
+    restore = under_strace(site, "-etrace=fsync", "-einject=fsync:error=EIO", words=["restore", source(site, "d")])
     assert b"Input/output error" in restore.communicate()[0] and restore.returncode == 1
 
 
@@ -247,8 +247,7 @@ def test_the_temporary_files_of_an_interrupted_restore_are_not_backed_up_and_do_
         same(len(temporaries(site.path("behind"))) > 0, how == "KILL")
         site.in_sync()
         same(files_in(on(site, "b1")), ["stays"])
-        again = re.search(r"knarr (restore .*)", site.knarr(*words, code=1))[1].split()
-        site.knarr(*again)
+        site.knarr(*words)
         same(entries(site.path("behind/d")), lost)
         site.stop()
 

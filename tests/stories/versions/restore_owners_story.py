@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from support import AT_WORKERS, content_of, has, metadata, needs_private_mounts, needs_root, same, until
+from support import AT_WORKERS, LeftOut, content_of, has, metadata, needs_private_mounts, needs_root, same, until
 from support.folders import keeping, remove, stopped, watching
 from support.owners import DEFAULT, all_metadata, can, give, metadata_of, on_machine, set_acl
 from support.trees import make, serve
@@ -93,12 +93,12 @@ def test_a_mistaken_chown_and_setfacl_are_undone(site):
     damaged, inode = all_metadata(source(site)), os.stat(source(site, "salaries")).st_ino
     has(restore(site, *words), "has changed since then", "--overwrite")
     listed = json.loads(site.knarr("restore", *words, "--overwrite", "--dry-run", "--json"))["files"]
-    same(({file["result"] for file in listed}, all_metadata(source(site))), ({"owner", "grown"}, damaged))
+    same(({file["result"] for file in listed}, all_metadata(source(site))), ({"owner", "replaced"}, damaged))
     previewed = restore(site, *words, "--overwrite", "--dry-run").splitlines()
     same(sorted(previewed), sorted(set(previewed)))
     has(restore(site, *words, "--overwrite"), "Given the earlier owner")
     same(all_metadata(source(site)), before)
-    same((content_of(source(site, "drop/log")), os.stat(source(site, "salaries")).st_ino), (b"one\ntwo\n", inode))
+    same((content_of(source(site, "drop/log")), os.stat(source(site, "salaries")).st_ino), (b"one\n", inode))
 
 
 # ---- nobody gains access -----------------------------------------------------------------------
@@ -155,8 +155,10 @@ def test_an_undo_hands_over_no_file_that_only_begins_like_the_earlier_one(site):
     os.rename(source(site, "bobs"), source(site, "eves"))
     remove(site, "linked")
     os.link(site.path("outside/roots"), source(site, "linked"))
-    has(restore(site, *words), "keeps its present owner")
-    same([os.stat(path).st_uid for path in (source(site, "eves"), source(site, "linked"), site.path("outside/roots"))], [BOB, EVE, 0])
+    said = restore(site, *words, code=1)
+    has(said, "linked is replaced, but it had a second name")
+    same((content_of(source(site, "eves")), can(EVE, "cat", re.search("is now in (.*)", said)[1])), (b"", False))
+    same([os.stat(path).st_uid for path in (source(site, "eves"), source(site, "linked"), site.path("outside/roots"))], [EVE, EVE, 0])
 
 
 def test_an_undo_hands_over_no_directory_that_was_put_in_anothers_place(site):
@@ -304,6 +306,22 @@ def test_a_repeated_restore_does_not_widen_what_it_has_narrowed(site):
         has(said, "and 3 more: no group, ACL or sticky bit is stored")
 
 
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_file_without_any_right_stays_closed(site, is_deleted):
+    """knarr 1.1 stored the default for the mode 0000."""
+    watcher = scripted(site)
+    watcher.write("shadow", b"x", mode=0o644)
+    before = moment_without_watcher(site)
+    watcher.mode("shadow", "knarr.mode: 0000\n", 0o400)
+    watcher.mode("", "knarr.usual-owner: 0(root)\nknarr.usual-group: 0(root)\n", 0o755)
+    moment_without_watcher(site)
+    if not is_deleted:
+        make(site, {"shadow": b"x"})
+        os.chmod(source(site, "shadow"), 0)
+    restore(site, source(site), "--at", before, "--overwrite")
+    same(metadata_of(source(site, "shadow"))[2], "0o100000")
+
+
 def test_a_private_file_of_an_unknown_owner_never_goes_to_its_directorys_owner(site):
     watcher = scripted(site)
     watcher.make("bob")
@@ -349,6 +367,22 @@ def test_a_number_with_another_name_needs_yes(site, users, conflict):
     same(metadata_of(source(site, "table"))[:2], (999, 1000))
 
 
+@pytest.mark.parametrize("choice, number", [("--by-name", 612), ("--yes", 999)])
+def test_a_name_with_another_number_needs_a_choice(site, choice, number):
+    acl = "knarr.acl: u::rw-,u:999(postgres):r--,g::---,m::r--,o::---\n"
+    lose_anns_folder(site).write("table", b"x", metadata.owner("postgres") + acl, 0o600)
+    users, before = {"ann": 1000, "postgres": 612}, all_metadata(source(site))
+    code, said = on_machine(site, users, "restore", source(site))
+    same((code, all_metadata(source(site))), (1, before))
+    has(said, "postgres had the number 999, and has 612 here")
+    (words,) = [shlex.split(line) for line in re.findall(r"knarr (restore .*)", said) if line.endswith(choice)]
+    same(on_machine(site, users, *words)[0], 0)
+    make(site, {"model": b""}, "outside")
+    give(site.path("outside/model"), number, 1000)
+    set_acl(site.path("outside/model"), "u::rw-,u:%d:r--,g::---,m::r--,o::---" % number)
+    same(metadata_of(source(site, "table")), metadata_of(site.path("outside/model")))
+
+
 def test_a_caller_takes_the_place_of_a_missing_usual_owner(site):
     needs_root()
     site.run_as_nobody()
@@ -379,6 +413,35 @@ def test_without_root_access_is_narrowed_and_sudo_completes_the_restore(site):
     site.in_sync()
     restore(site, *printed_restore(said))
     same(metadata_of(source(site, "team/plan")), before["team/plan"])
+
+
+@pytest.mark.parametrize("wrapper", [["unshare", "--user", "--map-root-user"], ["setpriv", "--bounding-set=-chown"]])
+def test_a_root_that_may_not_set_an_owner_fails(site, wrapper):
+    needs_root()
+    if subprocess.run([*wrapper, "true"], capture_output=True).returncode:
+        raise LeftOut("needs " + wrapper[0])
+    make(site, {"db/table": b"rows", "stays": b"s"})
+    give(source(site, "db/table"), BOB, mode=0o644)
+    watching(site, {})
+    remove(site, "db")
+    site.in_sync()
+    done = subprocess.run([*wrapper, os.path.join(site.programs, "knarr"), "restore", source(site, "db")], env=site.environment(),
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and "this disk" not in done.stderr, done
+    site.in_sync()
+    restore(site, *printed_restore(done.stderr))
+    same(metadata_of(source(site, "db/table"))[0], BOB)
+
+
+def test_with_overwrite_a_file_must_get_its_owner_even_if_nobody_loses_access(site):
+    needs_root()
+    make(site, {"roots": b"r", "own": b"own"})
+    give(source(site), NOBODY)
+    site.run_as_nobody()
+    watching(site, {})
+    words = [source(site, "roots"), "--at", moment(site), "--overwrite"]
+    remove(site, "roots")
+    has(restore(site, *words, code=1, **site.as_user), "sudo knarr restore")
 
 
 @pytest.mark.slow

@@ -64,7 +64,7 @@ def restore_with(site, words, options, *steps):
 def test_root_gives_away_no_directory_that_has_replaced_a_new_one(site):
     watch_a_share(site, {"bobs/secret": b"secret", "eves/own": b"own"}, {"bobs": (BOB, 0o700), "eves": (EVE, 0o755)})
     remove(site, "eves")
-    assert restore_with(site, [source(site, "eves")], ["-etrace=mkdirat", "-einject=mkdirat:signal=STOP:when=1"],
+    assert restore_with(site, [source(site, "eves")], ["-etrace=mkdirat", "-einject=mkdirat:signal=STOP:when=2"],  # after .knarr
                         lambda: exchange(site, "eves", "bobs"))
     same((content_of(source(site, "eves/secret")), can(EVE, "cat", source(site, "eves/secret"))), (b"secret", False))
 

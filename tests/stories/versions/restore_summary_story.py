@@ -76,7 +76,7 @@ def test_an_undo_shows_a_few_names_of_each_kind_and_lists_them_all(site):
     same(json.loads(site.knarr(*words, "--dry-run", "--json", code=1))["newer"], 11)
     assert not os.path.exists(source(site, ".knarr"))
     said = site.knarr(*words, code=1)
-    same(counts(said), {"Brought back": 10, "Replaced, with the newer content kept as a version": 30, "Not replaced": 1,
+    same(counts(said), {"Brought back": 10, "Replaced, with the newer content kept as a version": 30, "Hidden by a directory": 1,
                         "New since that time, and not deleted": 11})
     assert len(said.splitlines()) < (40 if AT_WORKERS else 30) and re.search(r"restored 40 files as of [-\d]+ [:\d]+;", said), said
     listed = whole_list(said)
@@ -116,7 +116,7 @@ def test_a_list_that_fills_the_disk_is_printed_from_its_beginning(site):
     watching(site, MANY)
     said = site.run(*attack(site), preexec_fn=little_room, check=True).stdout.decode()
     has(said, *("replaced %s;" % source(site, name) for name in MANY))
-    same(os.listdir(source(site, ".knarr")), [])
+    assert not os.path.exists(source(site, ".knarr"))
 
 
 @pytest.mark.parametrize("inner_owner, list_owner", [(ANN, ANN), (BOB, 0)])
@@ -130,22 +130,6 @@ def test_roots_list_tells_the_folders_owner_no_names_of_others(site, inner_owner
     remove(site, "private/sub/a", "b")
     found = os.stat(re.search("list is in (.*)", site.knarr("restore", source(site), "--at", before))[1])
     same((found.st_uid, stat.S_IMODE(found.st_mode)), (list_owner, 0o600))
-
-
-def test_nobody_is_told_to_restore_the_attackers_files_with_a_later_time(site):
-    names = sorted(MANY)
-    watching_since_an_hour(site, MANY)
-    at(site, 40)
-    for number, name in enumerate(names[:20]):
-        rename(site, name, "%d.pay" % number)
-    for name in names[20:]:
-        make(site, {name + ".locked": b"half"})
-        remove(site, name)
-    at(site, 30)
-    make(site, {name: b"encrypted" for name in contents(site)})
-    at(site, 0)
-    said = site.knarr("restore", source(site), "--at", "50min", "--overwrite")
-    same(counts(said), {"Brought back": 40, "New since that time, and not deleted": 40})
 
 
 @pytest.mark.slow

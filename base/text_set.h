@@ -1,5 +1,5 @@
-#ifndef CLI_LINE_TEXT_SET_H
-#define CLI_LINE_TEXT_SET_H
+#ifndef BASE_TEXT_SET_H
+#define BASE_TEXT_SET_H
 
 /* text_set - a set of strings. It is a pointer to its oldest member, and NULL if it is empty. */
 

@@ -10,13 +10,9 @@
  *                              and if anything suggests another group than the one that it gets
  *     a directory for all      may have been sticky, and becomes so
  */
-#include "cli/commands/restore/job.h"
+#include "client/restore/step.h"
 
-#include "base/health/remedy.h"
-#include "base/memory.h"
 #include "base/system/nofollow.h"
-#include "cli/line/options.h"
-#include "cli/output/text.h"
 #include "client/tree/metadata/apply.h"
 
 #include <errno.h>
@@ -59,17 +55,19 @@ void
 restore_find_usual_owners(struct restore *self)
 {
     struct restore_owners *owners = &self->folder.owners;
-    struct earlier_listing listing = { { self->rollback.began_ns, .backup = options.from },
-        self->folder.copy, SCOPE_PATH, note_top_row, .context = self, .rows = ROWS_ALL };
+    struct earlier_listing listing = { { self->rollback.began_ns,
+                                           .backup = self->options->time.backup },
+        self->options->copy, SCOPE_PATH, note_top_row, .context = self, .rows = ROWS_ALL };
     struct described top = { .attributes = "" };
     struct knarr_result result;
 
-    knarr_describe(self->reader.knarr, self->folder.settings->uri, described_take, &top, &result);
+    knarr_describe(self->rollback.reader, self->options->folder->uri, described_take, &top,
+        &result);
     knarr_result_clear(&result);
     owners->now = owners->then = usual_owners_parse(top.attributes);
     owners->then_since_ns = owners->now.are_known ? top.entry.since_ns : UINT64_MAX;
     if (self->asks_backups)
-        earlier_list(self->reader.knarr, &listing, &result);
+        earlier_list(self->rollback.reader, &listing, &result);
     knarr_result_clear(&result);
 }
 
@@ -84,18 +82,27 @@ guess_usual_owners(const struct restore *self)
 }
 
 struct metadata
-restore_parse_metadata(const struct restore *self, const struct knarr_entry *entry,
-    bool is_from_primary)
+restore_parse_metadata(struct restore *self, const struct knarr_entry *entry, bool is_from_primary)
 {
     struct usual_owners usual =
         is_from_primary ? self->folder.owners.now : self->folder.owners.then;
+    struct metadata metadata;
 
     if (!usual.are_known && metadata_has_lines(entry->attributes))
         usual = guess_usual_owners(self);
-    return metadata_parse(entry, &usual);
+    metadata = metadata_parse(entry, &usual);
+    if (self->options->by_name)
+        restore_map_names(self, &metadata);
+    return metadata;
 }
 
 /* ---- a version without lines ----------------------------------------------------------------- */
+
+static bool
+is_occupied(const struct step *self)
+{
+    return self->facts.now != PLAN_ABSENT;
+}
 
 /* Return the rights that the group has, and others lack. */
 static mode_t
@@ -105,14 +112,16 @@ group_privileges(mode_t mode)
 }
 
 static bool
-compare_later_version(void *job, const struct earlier_entry *later)
+compare_later_version(void *step, const struct earlier_entry *later)
 {
-    struct job *self = job;
+    struct step *self = step;
     struct metadata found = restore_parse_metadata(self->restore, &later->entry, false);
 
     self->metadata.is_known =
         later->exists && later->since_ns == self->earlier->since_ns && !later->is_unsure;
     self->doubted_rights |= self->metadata.mode & ~acl_narrow(&found.access, self->metadata.mode);
+    if (later->exists && found.is_known && !(found.mode & ACCESSPERMS))
+        self->doubted_rights = ACCESSPERMS;
     self->has_later_group = later->exists && found.is_known;
     self->later_group = found.owners[PRINCIPAL_GROUP].id;
     metadata_fini(&found);
@@ -121,32 +130,42 @@ compare_later_version(void *job, const struct earlier_entry *later)
 
 /* Such a version has the usual owners only if it has lasted until the top got them (M3). */
 static void
-check_early_version(struct job *self)
+check_early_version(struct step *self)
 {
     const struct earlier_time time = { self->restore->folder.owners.then_since_ns,
-        .backup = options.from };
+        .backup = self->restore->options->time.backup };
     struct knarr_result result;
 
     self->metadata.is_known = false;
-    earlier_list(self->task->rollback.reader,
+    earlier_list(self->rollback.reader,
         &(struct earlier_listing){ time, self->path, SCOPE_PATH, compare_later_version,
             .context = self },
         &result);
     knarr_result_clear(&result);
 }
 
+/*
+ * For the mode 0000, knarr 1.1 stored the default. So an entry that has no rights at all, now or in its
+ * next version, gets none. Test: a_file_without_any_right_stays_closed, in restore_owners_story.py.
+ */
 void
-job_load_metadata(struct job *self)
+step_load_metadata(struct step *self)
 {
     const struct restore_owners *owners = &self->restore->folder.owners;
 
-    self->metadata = restore_parse_metadata(self->restore, self->wanted, !self->earlier);
-    if (!self->earlier || !self->metadata.is_known)
+    if (self->has_metadata)
         return;
-    self->is_unvouched |= owners->is_then_unvouched;
-    if (!metadata_has_lines(self->wanted->attributes) &&
-        self->task->rollback.time.at_ns < owners->then_since_ns)
-        check_early_version(self);
+    self->has_metadata = true;
+    self->metadata = restore_parse_metadata(self->restore, self->wanted, !self->earlier);
+    if (self->earlier && self->metadata.is_known) {
+        self->is_unvouched |= owners->is_then_unvouched;
+        if (!metadata_has_lines(self->wanted->attributes) &&
+            self->rollback.time.at_ns < owners->then_since_ns)
+            check_early_version(self);
+    }
+    if (!self->metadata.is_known && is_occupied(self) &&
+        !(self->existing.found.st_mode & ACCESSPERMS))
+        self->doubted_rights = ACCESSPERMS;
 }
 
 static mode_t
@@ -161,16 +180,16 @@ denied_by_local_acl(mode_t mode, int fd, const char *xattr)
 }
 
 static int
-open_existing(const struct job *self)
+open_existing(const struct step *self)
 {
     return nofollow_open(self->local.top_fd, self->local.below, O_PATH | O_NOFOLLOW);
 }
 
 /* Return true if the mode is now narrower than the stored one. */
 static bool
-guess_mode(struct job *self, int directory, const struct stat *parent)
+guess_mode(struct step *self, int directory, const struct stat *parent)
 {
-    const int replaced = self->is_occupied ? open_existing(self) : -1;
+    const int replaced = is_occupied(self) ? open_existing(self) : -1;
     mode_t *mode = &self->metadata.mode;
 
     self->doubted_rights |= denied_by_local_acl(*mode, directory, ACL_DEFAULT_XATTR) |
@@ -183,44 +202,37 @@ guess_mode(struct job *self, int directory, const struct stat *parent)
     return !S_ISLNK(*mode) && (self->doubted_rights || *mode & S_ISVTX);
 }
 
-static void
-add_case(const struct job *self, struct cases *cases)
-{
-    if (cases->count++ == 0)
-        cases->example = memory_print("%s", self->local.path);
-}
-
 /* If we give the entry another group than it seems to have had, that gets no more than others. */
 static void
-note_group(struct job *self, gid_t likely)
+note_group(struct step *self, gid_t likely)
 {
     if (likely != self->metadata.owners[PRINCIPAL_GROUP].id)
         self->doubted_rights |= group_privileges(self->metadata.mode);
 }
 
 static void
-guess_metadata(struct job *self, int directory)
+guess_metadata(struct step *self, int directory)
 {
     struct restore_folder *folder = &self->restore->folder;
     const bool is_private = !(self->wanted->mode & S_IROTH) && *self->local.below;
     struct stat parent = { .st_mode = 0 }, model;
 
     fstat(directory, &parent);
-    model = self->is_occupied ? self->existing.found : parent;
+    model = is_occupied(self) ? self->existing.found : parent;
     if (geteuid() != 0) {
         model.st_uid = geteuid();
-        model.st_gid = self->is_occupied || parent.st_mode & S_ISGID ? model.st_gid : getegid();
+        model.st_gid = is_occupied(self) || parent.st_mode & S_ISGID ? model.st_gid : getegid();
     } else if (is_private && fstat(folder->top_fd, &model) == 0) {
-        add_case(self, &folder->owners.given_to_top);
+        step_emit(self, RESTORE_OWNER_GUESSED);
     }
     self->metadata.owners[PRINCIPAL_USER].id = model.st_uid;
     self->metadata.owners[PRINCIPAL_GROUP].id = model.st_gid;
     if (self->has_later_group)
         note_group(self, self->later_group);
     else if (geteuid() == 0)
-        note_group(self, self->is_occupied ? self->existing.found.st_gid : parent.st_gid);
+        note_group(self, is_occupied(self) ? self->existing.found.st_gid : parent.st_gid);
     if (guess_mode(self, directory, &parent))
-        add_case(self, &folder->owners.narrowed);
+        step_emit(self, RESTORE_MODE_NARROWED);
 }
 
 /* ---- a new entry ----------------------------------------------------------------------------- */
@@ -233,52 +245,57 @@ close_to_others(struct metadata *metadata)
 }
 
 bool
-job_lacks_mode(const struct job *self)
+step_lacks_mode(const struct step *self)
 {
-    return self->earlier && earlier_lacks_mode(self->earlier) && !options.yes;
+    return self->earlier && earlier_lacks_mode(self->earlier) &&
+        !self->restore->options->ignores_doubts;
 }
 
 void
-job_leave_closed(const struct job *self)
+step_leave_closed(const struct step *self)
 {
-    struct restore_owners *owners = &self->restore->folder.owners;
-
-    add_case(self, job_lacks_mode(self) ? &owners->without_mode : &owners->maybe_swapped);
+    step_emit(self, step_lacks_mode(self) ? RESTORE_MODE_UNKNOWN : RESTORE_MAYBE_SWAPPED);
 }
 
 void
-job_prepare_metadata(struct job *self, int directory)
+step_prepare_metadata(struct step *self, int directory)
 {
-    const bool is_exposed = job_is_exposed(self, directory);
-    const bool is_doubted = job_lacks_mode(self) && self->metadata.mode & (S_IRWXG | S_IRWXO);
+    const bool is_exposed = step_is_exposed(self, directory);
+    const bool is_doubted = step_lacks_mode(self) && self->metadata.mode & (S_IRWXG | S_IRWXO);
 
     if (!self->metadata.is_known)
         guess_metadata(self, directory);
     if (is_doubted)
-        job_leave_closed(self);
+        step_leave_closed(self);
     if (is_exposed || is_doubted)
         close_to_others(&self->metadata);
 }
 
-/* Nobody has asked for a guess, so we do not complain about one that cannot be set. */
+/*
+ * Nobody has asked for a guess, so we do not complain about one that cannot be set. An ordinary user who
+ * only wants a missing file back does not mind owning it, as long as nobody loses access.
+ */
 void
-job_note_shortfalls(const struct job *self, unsigned shortfalls)
+step_note_shortfalls(const struct step *self, unsigned shortfalls)
 {
-    struct restore_owners *owners = &self->restore->folder.owners;
+    const bool must_own = self->facts.overwrites || geteuid() == 0;
 
     if (!self->metadata.is_known)
         return;
-    owners->shortfalls |= shortfalls;
-    if (shortfalls & SHORTFALL_NEEDS_ROOT)
-        add_case(self, &owners->left_to_root);
+    if (shortfalls & SHORTFALL_NEEDS_ROOT || (shortfalls & SHORTFALL_OWNER && must_own))
+        step_emit(self, RESTORE_NEEDS_ROOT);
+    if (shortfalls & SHORTFALL_DISK)
+        step_emit(self, RESTORE_DISK_LACKS_OWNERS);
+    if (shortfalls & SHORTFALL_XATTR)
+        step_emit(self, RESTORE_ATTRIBUTE_REFUSED);
     if (self->metadata.omitted)
-        add_case(self, &owners->incomplete);
+        step_emit(self, RESTORE_METADATA_OMITTED);
 }
 
 /* ---- an existing entry ----------------------------------------------------------------------- */
 
 struct comparison {
-    struct metadata found, wanted; /* `wanted` borrows from the job, or from `found` */
+    struct metadata found, wanted; /* `wanted` borrows from the step, or from `found` */
     int error;
 };
 
@@ -293,7 +310,7 @@ struct comparison {
  * Test: test_a_repeated_restore_does_not_widen_what_it_has_narrowed in restore_owners_story.py.
  */
 static mode_t
-withheld_rights(const struct job *self)
+withheld_rights(const struct step *self)
 {
     const struct stat *found = &self->existing.found;
     const int directory = local_open_parent(self->local);
@@ -308,7 +325,7 @@ withheld_rights(const struct job *self)
 
 /* An unknown version changes only the permission bits. */
 static struct metadata
-guess_for_existing(const struct job *self, const struct metadata *found)
+guess_for_existing(const struct step *self, const struct metadata *found)
 {
     const mode_t doubted = found->access.count > 0 ? 0 : self->doubted_rights;
     const mode_t rights = self->metadata.mode & ACCESSPERMS & ~doubted & ~withheld_rights(self);
@@ -322,7 +339,7 @@ guess_for_existing(const struct job *self, const struct metadata *found)
 
 /* End with metadata_fini() for `found`. */
 static struct comparison
-compare(const struct job *self, int fd)
+compare(const struct step *self, int fd)
 {
     struct comparison both = { .wanted = self->metadata };
     struct stat found;
@@ -366,7 +383,7 @@ gives_less(const struct metadata *one, const struct metadata *other)
  * after another error.
  */
 static bool
-ask(const struct job *self, bool (*question)(const struct metadata *, const struct metadata *))
+ask(const struct step *self, bool (*question)(const struct metadata *, const struct metadata *))
 {
     const int fd = open_existing(self);
     struct comparison both = compare(self, fd);
@@ -379,26 +396,26 @@ ask(const struct job *self, bool (*question)(const struct metadata *, const stru
 }
 
 bool
-job_has_other_metadata(const struct job *self)
+step_has_other_metadata(const struct step *self)
 {
     return ask(self, metadata_differs) && !metadata_is_fixed(self->local.top_fd);
 }
 
 bool
-job_is_less_private(const struct job *self)
+step_is_less_private(const struct step *self)
 {
     return ask(self, gives_more);
 }
 
 bool
-job_would_widen(const struct job *self)
+step_would_widen(const struct step *self)
 {
     return ask(self, gives_less);
 }
 
 /* Return 0 or an errno. The caller syncs a directory. A new mode may forbid us to open the file. */
 static int
-apply_durably(const struct job *self, struct metadata wanted, int fd, unsigned *shortfalls)
+apply_durably(const struct step *self, struct metadata wanted, int fd, unsigned *shortfalls)
 {
     const int to_sync = S_ISDIR(wanted.mode) ? -1
         : S_ISLNK(wanted.mode)               ? local_open_parent(self->local)
@@ -415,65 +432,64 @@ apply_durably(const struct job *self, struct metadata wanted, int fd, unsigned *
     return error;
 }
 
-/* Return what the entry gets back, for its line. The caller frees it. */
-static char *
-describe_change(const struct comparison *both, bool *is_only_mode)
+static void
+report_update(const struct step *self, const struct comparison *both)
 {
     const struct principal *owners = both->found.owners;
     struct metadata same_mode = both->found;
-    struct bytes text = { NULL, 0, 0 };
+    AUTO_FREE char *mode = memory_print("%03o", both->found.mode & ALLPERMS);
+    [[gnu::cleanup(bytes_free)]] struct bytes names = {};
+    struct restore_event event = { RESTORE_ATTRIBUTES_SET, .path = self->path };
 
     same_mode.mode = both->wanted.mode;
-    *is_only_mode = !metadata_differs(&same_mode, &both->wanted);
-    if (*is_only_mode)
-        return memory_print(" its earlier mode, instead of %03o", both->found.mode & ALLPERMS);
-    if (owners[PRINCIPAL_USER].id == both->wanted.owners[PRINCIPAL_USER].id &&
-        owners[PRINCIPAL_GROUP].id == both->wanted.owners[PRINCIPAL_GROUP].id)
-        return memory_print(" its earlier ACL and attributes");
-    bytes_add_text(&text, " its earlier owner and group, instead of ");
-    principal_print(&owners[PRINCIPAL_USER], &text);
-    bytes_add_text(&text, " and ");
-    principal_print(&owners[PRINCIPAL_GROUP], &text);
-    return bytes_text(&text);
+    if (!metadata_differs(&same_mode, &both->wanted)) {
+        event = (struct restore_event){ RESTORE_MODE_SET, self->path, .detail = mode };
+    } else if (owners[PRINCIPAL_USER].id != both->wanted.owners[PRINCIPAL_USER].id ||
+        owners[PRINCIPAL_GROUP].id != both->wanted.owners[PRINCIPAL_GROUP].id) {
+        principal_print(&owners[PRINCIPAL_USER], &names);
+        bytes_add_text(&names, " and ");
+        principal_print(&owners[PRINCIPAL_GROUP], &names);
+        event =
+            (struct restore_event){ RESTORE_OWNERS_SET, self->path, .detail = bytes_text(&names) };
+    }
+    restore_emit(self->restore, event);
 }
 
 static enum update
-update(struct job *self, const struct comparison *both, int fd)
+update(struct step *self, const struct comparison *both, int fd)
 {
     unsigned shortfalls = 0;
-    bool is_only_mode;
-    char *change;
-    const int error = both->error || self->restore->rollback.is_dry
+    const int error = both->error || self->rollback.is_dry
         ? both->error
         : apply_durably(self, both->wanted, fd, &shortfalls);
 
     if (error || (shortfalls & SHORTFALL_NEEDS_ROOT && !self->metadata.is_known)) {
-        job_fail(self, "given its owner and mode", error ? error : EPERM);
+        step_fail(self, "given its owner and mode", error ? error : EPERM);
         return UPDATE_FAILED;
     }
-    job_note_shortfalls(self, shortfalls);
-    if (shortfalls & (SHORTFALL_NEEDS_ROOT | SHORTFALL_DISK))
-        return shortfalls & SHORTFALL_NEEDS_ROOT ? UPDATE_FAILED : UPDATE_NEEDLESS;
-    job_note_change(self);
-    change = describe_change(both, &is_only_mode);
+    step_note_shortfalls(self, shortfalls);
+    if (shortfalls & (SHORTFALL_NEEDS_ROOT | SHORTFALL_OWNER))
+        return UPDATE_FAILED;
+    if (shortfalls & SHORTFALL_DISK)
+        return UPDATE_NEEDLESS;
+    step_note_change(self);
     if (!self->is_silent)
-        restore_report_metadata(self->restore, self->path, change, is_only_mode);
-    free(change);
+        report_update(self, both);
     return UPDATE_DONE;
 }
 
 enum update
-job_update_metadata(struct job *self)
+step_update_metadata(struct step *self)
 {
     enum update result = UPDATE_NEEDLESS;
     struct comparison both;
     int fd;
 
     if (!self->metadata.is_known && withheld_rights(self))
-        add_case(self, &self->restore->folder.owners.narrowed);
+        step_emit(self, RESTORE_MODE_NARROWED);
     if (!ask(self, metadata_differs))
         return UPDATE_NEEDLESS;
-    if (job_is_exposed(self, -1) && job_would_widen(self))
+    if (step_is_exposed(self, -1) && step_would_widen(self))
         return UPDATE_FAILED;
     fd = open_existing(self);
     both = compare(self, fd);
@@ -483,88 +499,4 @@ job_update_metadata(struct job *self)
     if (fd >= 0)
         close(fd);
     return result;
-}
-
-void
-job_leave_metadata(const struct job *self)
-{
-    add_case(self, &self->restore->folder.owners.grown);
-}
-
-/* ---- the end --------------------------------------------------------------------------------- */
-
-/* Print a notice that begins with the first case and the number of the others. */
-static void
-name_cases(struct cases *cases, const char *text)
-{
-    char number[TEXT_FIELD_BYTES];
-
-    if (cases->count == 1)
-        call_notice("%s: %s", cases->example, text);
-    else if (cases->count > 1)
-        call_notice("%s and %s more: %s", cases->example, text_count(cases->count - 1, number),
-            text);
-    free(cases->example);
-    *cases = (struct cases){ 0, NULL };
-}
-
-/* The watcher copies what we have written, so only a time from before that still has the right owners. */
-static void
-advise_completion(const struct restore *self, bool needs_yes)
-{
-    const struct rollback *rollback = &self->rollback;
-    char time[MOMENT_BYTES], *arguments;
-
-    moment_print(rollback->time.at_ns > 0 ? rollback->time.at_ns : rollback->began_ns, time);
-    arguments = restore_arguments(self, self->top, time, true);
-    if (self->folder.owners.shortfalls & SHORTFALL_NEEDS_ROOT)
-        remedy_reader.rights = RIGHTS_NONE;
-    call_failed("the restore is not complete. To set the earlier owners and modes%s: " CMD
-                "knarr restore %s%s" CMD_END,
-        self->changed > 0 ? ", and also to replace the files that have changed since" : "",
-        arguments, needs_yes ? " --yes" : "");
-    free(arguments);
-}
-
-bool
-restore_report_owners(struct restore *self)
-{
-    struct restore_owners *owners = &self->folder.owners;
-    const bool needs_yes = owners->without_mode.count + owners->maybe_swapped.count > 0;
-    const bool is_incomplete =
-        restore_name_exposed(self) || needs_yes || owners->left_to_root.count > 0;
-    char number[TEXT_FIELD_BYTES];
-
-    name_cases(&owners->given_to_top,
-        "no owner is stored for this version, and it is private, so it now belongs to the owner of "
-        "the folder. If it is somebody else's, give it back with chown");
-    name_cases(&owners->narrowed,
-        "no group, ACL or sticky bit is stored for this version, and it may have relied on one, so "
-        "its mode was narrowed");
-    name_cases(&owners->incomplete,
-        "an ACL or an attribute was too large to be stored, and is missing");
-    name_cases(&owners->grown,
-        "the file has grown, so it keeps its present owner and mode. To get the earlier file with "
-        "those of that time, name the file itself");
-    name_cases(&owners->without_mode,
-        "the backups have only an older mode of this directory, so it was not opened to anybody. "
-        "Go on only if that mode is harmless");
-    name_cases(&owners->maybe_swapped,
-        "this directory is private and has new entries, so it was not opened to anybody. Go on "
-        "only if nobody has put another user's directory in its place");
-    name_cases(&owners->left_to_root,
-        "only root can set the earlier owner, group or mode, so somebody has lost access");
-    if (owners->shortfalls & SHORTFALL_DISK)
-        call_notice("this disk does not take all of the stored owners, modes and ACLs");
-    if (owners->shortfalls & SHORTFALL_XATTR)
-        call_notice("some user.* attributes could not be set");
-    if (owners->differing > 0)
-        call_notice(
-            "the owner, mode or ACL of %s entr%s has changed since then. To set %s back, add "
-            "--overwrite",
-            text_count(owners->differing, number), owners->differing == 1 ? "y" : "ies",
-            owners->differing == 1 ? "it" : "them");
-    if (is_incomplete)
-        advise_completion(self, needs_yes);
-    return !is_incomplete;
 }

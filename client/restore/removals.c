@@ -1,33 +1,24 @@
 /*
- * removals - lists when the files of a directory were deleted, each time with the command that
- * brings them back.
+ * removals - finds the other restores that the user may want, from the times at which files went.
  *
  * A *run* is a series of removals without a long pause, whose files all existed just before the first
- * one. So one --at gets them all. The files whose removal no backup has heard of yet are one run, too.
+ * one. So one time gets them all. The files whose removal no backup has heard of yet are one run, too.
  *
- * After a restore without --at, we list all files that are still gone. With --at in a watched folder, we
- * list the work that the undo has missed, because it lies between that time and the accident. The
- * alarm's time can be too early: it cannot tell the user's last steps from an attacker's first ones.
+ * After a restore without a time, we list all files that are still gone. With a time in a watched
+ * folder, we list the work that the undo has missed, because it lies between that time and the accident.
+ * The alarm's time can be too early: it cannot tell the user's last steps from an attacker's first ones.
  *
- * If --at has changed nothing, we print the last run before that time, and then count overwrites, too.
+ * If the time has changed nothing, we give the last run before it, and then count overwrites, too.
  */
-#include "cli/commands/restore/restore.h"
+#include "client/restore/step.h"
 
 #include "base/clock.h"
-#include "base/health/remedy.h"
-#include "base/memory.h"
-#include "base/names/moment.h"
-#include "cli/line/options.h"
-#include "cli/line/past.h"
-#include "cli/output/text.h"
+#include "base/names/path.h"
 
-#include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #define UNHEARD UINT64_MAX /* instead of the time of a removal */
 
-enum { RUNS_MAX = 10 };
 static const uint64_t longest_pause_ns = UINT64_C(60) * 1000000000;
 
 struct removal {
@@ -51,11 +42,13 @@ struct run {
     uint64_t at_ns;
 };
 
-/* Add a version that has ended at `removed_ns`. */
+/* Add a version that has ended at `removed_ns`. The logs of a database come and go all the time. */
 static void
 add_if_file(struct removals *self, const struct earlier_entry *found)
 {
-    if (!found->entry.is_directory && *found->entry.uri &&
+    AUTO_FREE char *database = database_of_log(found->path);
+
+    if (!found->entry.is_directory && *found->entry.uri && !database &&
         !restore_skips(self->restore, found->path)) {
         const struct removal removal = { view_dup(view_of(found->path)), found->since_ns,
             self->removed_ns };
@@ -125,42 +118,33 @@ common_path(struct run run)
 }
 
 static void
-print_run(struct restore *self, struct run run, bool overwrites)
+add_hint(struct restore *self, struct run run, bool overwrites)
 {
-    char *common = common_path(run), exact[MOMENT_BYTES], uri[URI_BYTES_MAX + 1];
-    char *arguments = restore_arguments(self, common, moment_print(run.at_ns, exact), overwrites);
-    char time[TEXT_FIELD_BYTES], count[TEXT_FIELD_BYTES];
+    struct restore_hints *hints = &self->result->hints;
 
-    if (options.json) {
-        json_open(&self->json, NULL, '{');
-        json_text(&self->json, "uri", path_to_uri_or_path(common, uri));
-        json_text(&self->json, "at", exact);
-        json_number(&self->json, "files", run.count);
-        json_close(&self->json, '}');
-    } else {
-        text_line(stdout, "%s file%s deleted %s %s, %s %s", text_count(run.count, count),
-            run.count == 1 ? "" : "s", run.first->removed_ns == UNHEARD ? "after" : "at",
-            text_time(run.at_ns, time), run.count == 1 ? "namely" : "such as",
-            run.first->path + strlen(self->top) + 1);
-        text_advice(stdout, "    " CMD "knarr restore %s" CMD_END, arguments);
-    }
-    free(arguments);
-    free(common);
+    hints->at[hints->count++] =
+        (struct restore_hint){ common_path(run), view_dup(view_of(run.first->path)), run.count,
+            run.at_ns, run.first->removed_ns == UNHEARD ? 0 : run.first->removed_ns, overwrites };
 }
 
-/* Print the latest runs, the newest first. */
+/* Add the latest runs, the newest first. */
 static void
-print_runs(struct restore *self, const struct removal *at, const struct removal *end)
+add_runs(struct restore *self, const struct removal *at, const struct removal *end)
 {
-    struct run latest[RUNS_MAX];
+    struct run latest[RESTORE_RUNS_MAX];
     size_t count = 0;
 
-    for (; at < end; at += latest[count++ % RUNS_MAX].count)
-        latest[count % RUNS_MAX] = run_from(at, end);
-    for (size_t i = 1; i <= MIN(count, (size_t) RUNS_MAX); i++)
-        print_run(self, latest[(count - i) % RUNS_MAX], false);
-    if (count > RUNS_MAX && !options.json)
-        text_advice(stdout, "For the earlier ones, see " CMD "knarr ls --deleted -rl" CMD_END);
+    for (; at < end; at += latest[count++ % RESTORE_RUNS_MAX].count)
+        latest[count % RESTORE_RUNS_MAX] = run_from(at, end);
+    for (size_t i = 1; i <= MIN(count, (size_t) RESTORE_RUNS_MAX); i++)
+        add_hint(self, latest[(count - i) % RESTORE_RUNS_MAX], false);
+    self->result->hints.has_more = count > RESTORE_RUNS_MAX;
+}
+
+static bool
+lacks(struct restore *self, const char *path)
+{
+    return !self->target->has(self, path);
 }
 
 /* ---- the lists ------------------------------------------------------------------------------- */
@@ -170,12 +154,11 @@ static void
 removals_gather(struct removals *self, enum history_scope scope,
     bool (*visit)(void *removals, const struct earlier_entry *))
 {
-    struct earlier_listing listing = { { clock_wall_ns(), .backup = options.from },
-        self->restore->top, scope, visit, .context = self, .rows = ROWS_ALL };
-    struct knarr_result result;
+    const struct restore_options *options = self->restore->options;
+    struct earlier_listing listing = { { clock_wall_ns(), .backup = options->time.backup },
+        options->path, scope, visit, .context = self, .rows = ROWS_ALL };
 
-    past_list(self->restore->reader.knarr, &listing, &result);
-    restore_check(self->restore, &result);
+    restore_list_earlier(self->restore, &listing);
     self->at = (void *) self->all.at;
     self->count = self->all.length / sizeof *self->at;
     if (self->count > 0)
@@ -209,7 +192,7 @@ gather_lacking(struct restore *self, struct removal *at, size_t count)
     for (size_t i = 0; i < count; i++) {
         const struct removal removal = at[i];
 
-        if (!restore_lacks(self, removal.path))
+        if (!lacks(self, removal.path))
             continue;
         at[i] = at[lacking];
         at[lacking++] = removal;
@@ -217,18 +200,19 @@ gather_lacking(struct restore *self, struct removal *at, size_t count)
     return lacking;
 }
 
-struct removals_left
-restore_list_removals(struct restore *self)
+static void
+find_removals(struct restore *self)
 {
     const uint64_t at_ns = self->rollback.time.at_ns;
+    struct restore_hints *hints = &self->result->hints;
     struct removals removals = removals_find(self, UINT64_MAX);
-    struct removals_left left = { .files = gather_lacking(self, removals.at, removals.count) };
+    const size_t lacking = gather_lacking(self, removals.at, removals.count);
 
-    for (const struct removal *one = removals.at; one < removals.at + left.files; one++)
-        left.just_before += one->removed_ns <= at_ns && at_ns - one->removed_ns <= longest_pause_ns;
-    print_runs(self, removals.at, removals.at + left.files);
+    for (const struct removal *one = removals.at; one < removals.at + lacking; one++)
+        hints->just_before +=
+            one->removed_ns <= at_ns && at_ns - one->removed_ns <= longest_pause_ns;
+    add_runs(self, removals.at, removals.at + lacking);
     removals_fini(&removals);
-    return left;
 }
 
 /* Return the number of removals from this one on that follow each other without a long pause. */
@@ -267,26 +251,22 @@ keep_later_work(struct removals *self, uint64_t at_ns)
  * The later content of a file that is back may be the user's work, or that of ransomware which has
  * overwritten the file and then renamed it. So offer it only for a few files, and not after an attack.
  */
-void
-restore_list_later_work(struct restore *self)
+static void
+find_later_work(struct restore *self)
 {
     struct removals removals = removals_find(self, self->rollback.began_ns);
     size_t lacking, offered;
 
     keep_later_work(&removals, self->rollback.time.at_ns);
     lacking = gather_lacking(self, removals.at, removals.count);
-    offered =
-        self->rollback.overwrites || removals.count - lacking > RUNS_MAX ? lacking : removals.count;
-    if (offered > 0 && !options.json)
-        puts("Some files were written after that time, and then deleted with the others. To get "
-             "them as they were last:");
-    print_runs(self, removals.at, removals.at + lacking);
+    offered = self->rollback.overwrites || removals.count - lacking > RESTORE_RUNS_MAX
+        ? lacking
+        : removals.count;
+    self->result->hints.kind = HINT_LATER_WORK;
+    self->result->hints.has_overwritten = offered < removals.count;
+    add_runs(self, removals.at, removals.at + lacking);
     for (const struct removal *one = removals.at + lacking; one < removals.at + offered; one++)
-        print_run(self, (struct run){ one, .count = 1, .at_ns = one->removed_ns - 1 }, true);
-    if (offered < removals.count && !options.json)
-        text_advice(stdout,
-            "Some of the restored files were overwritten before they were deleted. If that was "
-            "your own work, see " CMD "knarr versions FILE" CMD_END);
+        add_hint(self, (struct run){ one, .count = 1, .at_ns = one->removed_ns - 1 }, true);
     removals_fini(&removals);
 }
 
@@ -296,13 +276,10 @@ restore_list_later_work(struct restore *self)
 static uint64_t
 find_present_version(const struct removals *self)
 {
-    const struct call *writer = self->restore->writer;
-    struct knarr_entry present = { .since_ns = 0 };
-    struct knarr_result result;
+    struct described present = { .entry.since_ns = 0 };
 
-    knarr_describe(writer->knarr, writer->arguments[0], call_copy_entry, &present, &result);
-    knarr_result_clear(&result);
-    return present.since_ns <= self->until_ns ? present.since_ns : 0;
+    restore_describe(self->restore, self->restore->options->path, &present);
+    return present.entry.since_ns <= self->until_ns ? present.entry.since_ns : 0;
 }
 
 /* Gather all versions that had ended. A backup that lags does not know that its newest one has. */
@@ -312,7 +289,7 @@ note_ended_version(void *context, const struct earlier_entry *found)
     struct removals *self = context;
 
     if (strcmp(self->path, found->path) != 0) {
-        const bool is_named = strcmp(found->path, self->restore->top) == 0;
+        const bool is_named = strcmp(found->path, self->restore->options->path) == 0;
 
         strcpy(self->path, found->path);
         self->removed_ns = is_named && found->is_unsure ? find_present_version(self) : 0;
@@ -341,39 +318,62 @@ last_run(const struct removals *self)
 }
 
 static void
-offer_run(struct restore *self, struct run run)
-{
-    char *common = common_path(run), *name = restore_name(self, run.first->path), *arguments;
-    char exact[MOMENT_BYTES], time[TEXT_FIELD_BYTES], count[TEXT_FIELD_BYTES];
-    bool overwrites = false;
-
-    for (size_t i = 0; i < run.count && !overwrites; i++)
-        overwrites = !restore_lacks(self, run.first[i].path);
-    arguments = restore_arguments(self, common, moment_print(run.at_ns, exact), overwrites);
-    text_time(run.first->removed_ns, time);
-    if (run.count == 1)
-        text_line(stdout, "That time changes nothing. For the version of %s before %s:", name,
-            time);
-    else
-        text_line(stdout,
-            "That time changes nothing. For the versions of %s files before %s, such as %s:",
-            text_count(run.count, count), time, name);
-    text_advice(stdout, "    " CMD "knarr restore %s" CMD_END, arguments);
-    free(arguments);
-    free(name);
-    free(common);
-}
-
-void
-restore_offer_version_before(struct restore *self)
+find_version_before(struct restore *self)
 {
     struct removals ended = { .restore = self, .until_ns = self->rollback.time.at_ns };
+    bool overwrites = false;
 
-    if (self->directories == 0)
+    if (self->result->counts[RESTORE_DIRECTORY] == 0)
         removals_gather(&ended, SCOPE_PATH, note_ended_version);
-    if (ended.count == 0 && !self->is_file)
+    if (ended.count == 0 && !self->result->is_file)
         removals_gather(&ended, SCOPE_TREE, note_ended_version);
-    if (ended.count > 0)
-        offer_run(self, last_run(&ended));
+    if (ended.count > 0) {
+        const struct run run = last_run(&ended);
+
+        for (size_t i = 0; i < run.count && !overwrites; i++)
+            overwrites = !lacks(self, run.first[i].path);
+        self->result->hints.kind = HINT_VERSION_BEFORE;
+        add_hint(self, run, overwrites);
+    }
     removals_fini(&ended);
+}
+
+/* ---- which of them --------------------------------------------------------------------------- */
+
+/* Return true if the tree was as at the time already, so that the mistake must be older. */
+static bool
+has_changed_nothing(const struct restore *self)
+{
+    const uint64_t *counts = self->result->counts;
+    const struct folder *folder = self->options->folder;
+
+    for (enum restore_event_kind kind = RESTORE_CREATED; kind <= RESTORE_OLDER; kind++)
+        if (counts[kind] > 0 && kind != RESTORE_NEWER)
+            return false;
+    return counts[RESTORE_METADATA_DIFFERS] + counts[RESTORE_ERROR] + counts[RESTORE_RESUMED] ==
+        0 &&
+        !(folder && folder->state.lost > 0);
+}
+
+/*
+ * We offer nothing that would repeat a dry run's lines, or bring an older version of a file that we
+ * have left out because its backup is away.
+ */
+void
+restore_find_hints(struct restore *self)
+{
+    const struct restore_options *options = self->options;
+    const bool has_written = restore_count_written(self->result) > 0;
+
+    if (!options->wants_hints || !options->has_versions || self->result->is_aborted ||
+        self->result->counts[RESTORE_AWAITS_BACKUP] > 0)
+        return;
+    if (options->has_time && has_changed_nothing(self))
+        find_version_before(self);
+    else if (self->result->is_file || options->deletes)
+        return;
+    else if (options->has_time && options->folder && has_written)
+        find_later_work(self);
+    else if (!options->has_time && !(options->is_dry && has_written))
+        find_removals(self);
 }

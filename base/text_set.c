@@ -1,4 +1,4 @@
-#include "cli/line/text_set.h"
+#include "base/text_set.h"
 
 #include "base/memory.h"
 
