@@ -81,6 +81,16 @@ watched_path_is_trusted(const struct folder *folder)
     return false;
 }
 
+bool
+watched_path_was_typed(const struct folder *folder)
+{
+    for (size_t i = 0; i < folders.count; i++)
+        if (folders.at[i].is_typed && strcmp(folders.at[i].directory, folder->directory) == 0 &&
+            strcmp(folders.at[i].uri, folder->uri) == 0)
+            return true;
+    return false;
+}
+
 struct path_name
 watched_path_name(const char *uri)
 {

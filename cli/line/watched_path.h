@@ -47,5 +47,6 @@ bool watched_path_is_in_folder(struct knarr *, const char *local_path);
  * has typed a local path in it, or if it is in an ov.conf that belongs to this user or to root.
  */
 bool watched_path_is_trusted(const struct folder *);
+bool watched_path_was_typed(const struct folder *); /* the first of these two */
 
 #endif

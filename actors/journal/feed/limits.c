@@ -295,10 +295,17 @@ limits_send(struct journal *self, unsigned b)
 void
 limits_follow_alarms(struct journal *self)
 {
-    for (unsigned b = 0; b < self->backup_count; b++)
-        if (self->feeds->at[b].assignment > 0 && folder_records_current(self).length > 0 &&
-            self->feeds->at[b].record_ns != self->feeds->folder_record.made_ns)
+    bool is_current = false; /* no record is made during the replay, when no backup is assigned */
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        if (self->feeds->at[b].assignment == 0)
+            continue;
+        if (!is_current)
+            folder_records_current(self);
+        is_current = true;
+        if (self->feeds->at[b].record_ns != self->feeds->folder_record.made_ns)
             limits_send(self, b);
+    }
 }
 
 enum outcome

@@ -405,7 +405,8 @@ refuse_unconfirmed(const struct folder *folder, const char *word)
 {
     const struct shell_word directory = shell_word(folder->directory);
 
-    if (folder->state.held == 0) /* the server has followed the loss, so it has nothing to save */
+    /* Without held paths there is nothing to save, and during an alarm a plain restore brings the damage. */
+    if (folder->state.held == 0 || folder->state.lost > 0)
         return call_failed("nothing was accepted. The status shows how to undo the loss: " CMD
                            "knarr status" CMD_END GIVE_UP,
             shell_word(word).text);

@@ -8,6 +8,8 @@
  *     setup.c          folder add, folder remove
  *     space.c          what a folder needs of the primary's disk
  *     new_excludes.c   asks for --yes before new excludes remove files from a copy
+ *     start.c          starts the watcher of a restored folder
+ *     unmounted.c      notices that the disk of a folder is missing
  *     unit.c           the systemd unit of a watcher that the server does not start itself
  *
  * A watcher is the process that keeps a folder's copy on the primary up to date
@@ -37,6 +39,9 @@ void watch_await_watcher(struct knarr *, const char *uri);
 const struct conf_folder *watch_find_configured(const struct conf *, const char *directory);
 /* Find the folder with the same directory and URI. */
 const struct conf_folder *watch_find_same(const struct conf *, const struct conf_folder *);
+/* Describe a folder's directory as its watcher will open it. False: an error is printed. */
+struct stat;
+bool watch_stat_top(const char *directory, struct stat *);
 /* Check the primary's space for the files that a checked revision adds to the folders of `old`. */
 struct revision;
 enum exit_code watch_check_new_folders(const struct revision *, const struct conf *old);
@@ -46,6 +51,15 @@ enum exit_code watch_check_new_folders(const struct revision *, const struct con
  * All excludes of the folder with the directory `named` count as new; it may be NULL.
  */
 bool watch_apply(struct revision *, const struct conf *old, const char *named);
+
+/*
+ * start.c: call this once a whole folder is back. If it has had no watcher since a recovery, start one,
+ * or print the command that does. False: the start has failed, and an error is printed.
+ */
+bool folder_start_watcher(struct call *, const struct folder *);
+
+/* unmounted.c: return the empty or missing mount point of the folder's disk, or NULL. Free it. */
+char *folder_find_unmounted(const struct folder *);
 
 /* unit.c */
 bool unit_is_available(const struct conf *); /* root, systemd, and the package's configuration */

@@ -278,9 +278,8 @@ server_user(const struct conf *conf)
     return stat(conf->workspace, &workspace) == 0 ? workspace.st_uid : geteuid();
 }
 
-/* Describe a folder's directory as its watcher will open it. False: an error is printed. */
-static bool
-stat_top(const char *directory, struct stat *top)
+bool
+watch_stat_top(const char *directory, struct stat *top)
 {
     const int fd = nofollow_open_absolute(directory);
     const bool is_found = fd >= 0 && fstat(fd, top) == 0;
@@ -347,7 +346,7 @@ examine(struct revision *revision, struct new_folder *folder)
     bool has_placeholders;
     struct stat top;
 
-    if (!stat_top(folder->directory, &top))
+    if (!watch_stat_top(folder->directory, &top))
         return EXIT_FAILED;
     folder->has_unit = !is_external && unit_is_available(conf) &&
         (top.st_uid != server_user(conf) || conf->cluster.name);
@@ -552,6 +551,30 @@ revive_watcher(const struct revision *revision, const char *directory, const cha
     return code;
 }
 
+static bool
+has_loss(struct knarr *knarr, const struct conf_folder *folder)
+{
+    [[gnu::cleanup(folders_fini)]] struct folders found = {};
+    struct knarr_result result;
+
+    folders_ask(knarr, folder->uri, FOLDER_LIST, &found, &result);
+    knarr_result_clear(&result);
+    return found.count == 1 && found.at->state.lost > 0;
+}
+
+static enum exit_code
+refuse_missing(const struct revision *revision, const struct conf_folder *folder)
+{
+    if (revision->server.knarr && has_loss(revision->server.knarr, folder))
+        return call_failed(
+            "%s is missing, and has an alarm. The status shows how to bring its files "
+            "back: " CMD "knarr status" CMD_END,
+            folder->path);
+    return call_failed("%s is missing. Mount its disk, and repeat this command. Or bring its files "
+                       "back, which also starts its watcher: " CMD "knarr restore %s" CMD_END,
+        folder->path, shell_word(folder->path).text);
+}
+
 /* Handle a folder that ov.conf has. After a recovery, the new machine lacks the folder's unit. */
 static void
 add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
@@ -572,10 +595,8 @@ add_again(struct revision *revision, const struct conf *old, const struct conf_f
     if (!has_unit || revision->code != EXIT_DONE)
         return;
     if (!places_exists(before->path) && errno == ENOENT)
-        revision->code = call_failed("%s is missing. Mount its disk, or bring its files back: " CMD
-                                     "knarr restore %s" CMD_END ". Then repeat this command",
-            before->path, shell_word(before->path).text);
-    else if (stat_top(before->path, &top) &&
+        revision->code = refuse_missing(revision, before);
+    else if (watch_stat_top(before->path, &top) &&
         revive_watcher(revision, before->path, before->uri, top.st_uid) == EXIT_DONE)
         text_line(stdout, "The folder %s is %s, and its watcher runs.", before->path, before->uri);
     else
@@ -623,7 +644,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
         revision->code = call_failed("%s has no external watcher. To change that, first run " CMD
                                      "knarr folder remove %s" CMD_END,
             before->path, shell_word(before->path).text);
-    else if (!stat_top(directory, &top))
+    else if (!watch_stat_top(directory, &top))
         revision->code = EXIT_FAILED;
     else if (wants_copy && !before->has_copy)
         revision->code = examine(revision, folder);
@@ -717,15 +738,7 @@ run_folder_add(struct call *call)
 static enum exit_code
 check_loss(struct knarr *knarr, const struct conf_folder *folder)
 {
-    struct folders found = { NULL, 0 };
-    struct knarr_result result;
-    bool has_loss;
-
-    folders_ask(knarr, folder->uri, FOLDER_LIST, &found, &result);
-    has_loss = found.count == 1 && found.at->state.lost > 0;
-    knarr_result_clear(&result);
-    folders_fini(&found);
-    return has_loss
+    return has_loss(knarr, folder)
         ? call_failed(
               "%s has lost many files, whose versions would expire. To list them first: " CMD
               "knarr folder accept %s" CMD_END,

@@ -164,6 +164,7 @@ loss_conclude(struct promote *self, const struct conf *next, enum exit_code code
         recovery_note_key_copy(self->new_machine);
         attempt_end(self->new_machine);
     }
+    recovery_read_folders(&recovery_given, next);
     preview_print_result(self, next);
     if (code != EXIT_DONE)
         text_line(stdout,

@@ -1,61 +1,206 @@
 /*
- * folders - the end of every recovery: how each watched folder gets its files and its watcher back.
+ * folders - the end of every recovery: how the watched folders get their files and their watchers back.
  *
  * A recovery fills only the primary. It cannot write into a folder, which may belong to another user
  * or lie on another machine. Until the operator has restored or accepted what a folder lacks, its
  * watcher holds the copy, and the status fails (client/mirror/watch/protection.c).
+ *
+ * One `knarr restore` serves all folders of this machine. But the newest files of a folder with an alarm
+ * may be an attacker's, so it gets its undo instead. If there is later work, it gets both, and the undo
+ * comes last: a plain restore replaces no file, so after the undo it could not bring back any edit.
  */
 #include "cli/commands/recover/recover_internal.h"
 
+#include "actors/catalog/catalog.h"
+#include "actors/journal/notes.h"
+#include "actors/manifest/folder_record.h"
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "base/names/moment.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
-#include "conf/service.h"
+#include "base/names/uri.h"
+#include "transport/folder.h"
 
 #include <errno.h>
 
-/* Return true unless this machine starts the folder's watcher by itself. */
-static bool
-lacks_watcher(const struct conf_folder *folder)
-{
-    char unit[UNIT_NAME_BYTES];
+/* What the recovery's record says about one folder. */
+struct fate {
+    bool is_elsewhere;          /* on another machine */
+    bool has_alarm;             /* the recovered files show its loss */
+    bool was_undone;            /* it had one, and the recovery has gone back to before its loss */
+    struct message_alarm alarm; /* with `has_alarm` */
+    bool has_later_work;        /* likewise */
+};
 
-    return folder->is_external && !*service_find_folder_unit(folder->path, unit);
+/* ---- the record ---------------------------------------------------------------------------- */
+
+void
+recovery_read_folders(struct recovery *self, const struct conf *conf)
+{
+    AUTO_FREE char *directory = memory_print("%s/" INTERNAL_PREFIX, conf->workspace);
+    [[gnu::cleanup(catalog_close)]] struct catalog *catalog = nullptr;
+    struct recovered_folders *folders = &self->folders;
+    struct message_alarm alarm;
+    struct report ignored;
+
+    if (folders->record.length > 0 ||
+        catalog_open_read_only(&catalog, directory, &ignored) != DONE || !catalog)
+        return;
+    folders->record = journal_folder_record(catalog);
+    folders->alarms = journal_unclaimed_alarms(catalog);
+    for (struct view rest = bytes_view(&folders->alarms); packed_alarms_next(&rest, &alarm);)
+        if (journal_has_later_work(catalog, &alarm))
+            packed_alarms_append(&folders->with_later_work, &alarm);
+}
+
+void
+recovery_warn_of_alarms(const struct recovery *self)
+{
+    struct view rest = folder_record_parse_file(bytes_view(&self->folders.origin_file)).alarms;
+    struct message_alarm alarm;
+
+    while (packed_alarms_next(&rest, &alarm)) {
+        AUTO_FREE char *copy = view_dup(alarm.path);
+        char uri[URI_BYTES_MAX + 1];
+
+        recovery_say(self,
+            "The watched folder %s had an alarm. A primary serves no versions, so unless another "
+            "backup can undo that loss, use 'knarr recover --location' instead.",
+            path_to_uri_or_path(copy, uri));
+    }
+}
+
+static struct fate
+fate_of(const struct recovery *self, const char *copy)
+{
+    const struct folder_record record = folder_record_parse(bytes_view(&self->folders.record));
+    struct message_folder_home home;
+    struct message_alarm other;
+    struct fate fate = {};
+
+    fate.has_alarm = packed_alarms_find(bytes_view(&self->folders.alarms), copy, &fate.alarm);
+    fate.was_undone =
+        self->at && !fate.has_alarm && packed_alarms_find(record.alarms, copy, &other);
+    fate.has_later_work =
+        packed_alarms_find(bytes_view(&self->folders.with_later_work), copy, &other);
+    for (struct view rest = record.homes; packed_homes_next(&rest, &home);)
+        if (view_is(home.path, copy))
+            fate.is_elsewhere = home.machine != 0 && home.machine != folder_this_machine();
+    return fate;
+}
+
+/* Return true if a plain restore brings back files that the user wants. */
+static bool
+wants_newest(const struct fate *fate)
+{
+    return fate->has_alarm ? fate->has_later_work : !fate->was_undone;
+}
+
+/* ---- commands ------------------------------------------------------------------------------ */
+
+/* `words` are the paths, quoted for a shell. */
+static void
+print_restore(const struct recovery *self, const char *words, uint64_t at_ns, bool overwrites)
+{
+    char time[MOMENT_BYTES];
+
+    recovery_say(self, "    " CMD "knarr restore %s%s%s%s" CMD_END, words, at_ns ? " --at " : "",
+        at_ns ? shell_word(moment_print(at_ns, time)).text : "", overwrites ? " --overwrite" : "");
+}
+
+static void
+print_undo(const struct recovery *self, const char *directory, const struct fate *fate)
+{
+    const struct view below = fate->has_later_work ? fate->alarm.below : view_of("");
+    AUTO_FREE char *hit = memory_print("%s%.*s", directory, VIEW(below));
+    AUTO_FREE char *word = memory_print("%s", shell_word(directory).text);
+
+    if (fate->was_undone)
+        print_restore(self, word, self->at_ns, true);
+    if (fate->has_alarm)
+        print_restore(self, shell_word(hit).text, fate->alarm.undo_ns, fate->alarm.overwrites);
+    if (fate->has_alarm && fate->alarm.earlier_ns > 0)
+        print_restore(self, word, fate->alarm.earlier_ns, false);
+}
+
+static void
+explain_undo(const struct recovery *self, const char *name, const struct fate *fate)
+{
+    if (!fate->has_alarm && !fate->was_undone)
+        return;
+    recovery_say(self, "%s had an alarm, so its restore with --at goes back to before the loss.%s",
+        name,
+        fate->has_later_work && fate->alarm.overwrites
+            ? " That also sets back the files that you have edited since, whose newest bytes stay "
+              "as versions."
+            : "");
+    if (fate->has_alarm)
+        recovery_say(self,
+            "If that loss was intended, restore the folder only without --at, and then see the "
+            "status.");
 }
 
 /* `restore` makes only the folder itself, because a missing parent may be a disk or a home. */
 static void
 advise_parent(const struct recovery *self, const struct conf_folder *folder)
 {
-    char *parent = view_dup(path_parent(view_of(folder->path)));
+    AUTO_FREE char *parent = view_dup(path_parent(view_of(folder->path)));
 
     if (!places_exists(parent) && errno == ENOENT)
         recovery_say(self, "    (first mount or create %s)", parent);
-    free(parent);
 }
 
 static void
-advise_watcher(const struct recovery *self, const struct conf *conf, size_t index)
+advise_local_folders(const struct recovery *self, const struct conf *conf,
+    const struct fate fates[])
 {
-    const struct conf_folder *folder = &conf->folders[index];
+    [[gnu::cleanup(bytes_free)]] struct bytes words = {};
+    bool has_any = false;
 
-    if (suspect_had_own_watcher(self, folder))
-        recovery_say(self, "    " CMD "knarr config unset 'knarr.folders[%zu].external'" CMD_END,
-            index);
-    else
-        recovery_say(self, "    " CMD "knarr folder %s %s" CMD_END,
-            service_is_packaged(conf->file) ? "add" : "watch", shell_word(folder->path).text);
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        if (fates[i].is_elsewhere)
+            continue;
+        if (!has_any)
+            recovery_say(self, "Then bring back the files that the watched folders lack:");
+        has_any = true;
+        advise_parent(self, &conf->folders[i]);
+        if (wants_newest(&fates[i])) {
+            bytes_add_text(&words, words.length > 0 ? " " : "");
+            bytes_add_text(&words, shell_word(conf->folders[i].path).text);
+        }
+    }
+    if (words.length > 0)
+        print_restore(self, bytes_text(&words), 0, false);
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (!fates[i].is_elsewhere)
+            print_undo(self, conf->folders[i].path, &fates[i]);
 }
 
-/* Only the old settings say which directories of the primary are the copies of folders. */
+static void
+advise_other_machine(const struct recovery *self, const struct conf_folder *folder,
+    const struct fate *fate)
+{
+    recovery_say(self, "%s is on another machine. %s, run this there:", folder->path,
+        fate->has_alarm || fate->was_undone ? "To undo its loss" : "If it lacks files");
+    if (wants_newest(fate))
+        print_restore(self, shell_word(folder->path).text, 0, false);
+    print_undo(self, folder->path, fate);
+}
+
+/* ---- without the old settings -------------------------------------------------------------- */
+
+/* Only the old settings say which directories the copies belong to. */
 static void
 advise_unknown_folders(const struct recovery *self)
 {
+    const bool has_alarms = self->folders.alarms.length > 0;
+
     recovery_say(self,
         "No folder is watched, because knarr cannot know your folders without the old settings. "
-        "The status does not warn of that. If you had any, create each one if it is gone, add it "
-        "again with its excludes, and bring back the files that it lacks:");
+        "The status does not warn of that. If you had any%s, create each one if it is gone, add it "
+        "again with its excludes, and bring back the files that it lacks:",
+        has_alarms ? " others" : "");
     recovery_say(self, "    " CMD "knarr folder add DIR" CMD_END);
     recovery_say(self, "    " CMD "knarr restore DIR" CMD_END);
     recovery_say(self,
@@ -63,38 +208,75 @@ advise_unknown_folders(const struct recovery *self)
         "knarr ls viking://resources" CMD_END);
 }
 
-void
-recovery_advise_folders(const struct recovery *self, const struct conf *conf)
+static bool
+is_configured(const struct conf *conf, const char *copy)
 {
-    bool may_be_elsewhere = false;
-    char time[MOMENT_BYTES];
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (strcmp(conf->folders[i].target, copy) == 0)
+            return true;
+    return false;
+}
 
-    if (conf->folder_count == 0 && self->location && !self->kit.settings && !self->suspect_text)
-        advise_unknown_folders(self);
-    if (conf->folder_count == 0)
-        return;
+static void
+advise_unknown_alarms(const struct recovery *self, const struct conf *conf)
+{
+    struct message_alarm alarm;
+
+    for (struct view rest = bytes_view(&self->folders.alarms); packed_alarms_next(&rest, &alarm);) {
+        AUTO_FREE char *copy = view_dup(alarm.path);
+        const struct fate fate = fate_of(self, copy);
+        char buffer[URI_BYTES_MAX + 1];
+        const char *uri = path_to_uri_or_path(copy, buffer);
+
+        if (is_configured(conf, copy))
+            continue;
+        recovery_say(self,
+            "%s was the copy of a watched folder that the settings lack. Create its directory DIR "
+            "if it is gone, add it again with its excludes, and undo its loss:",
+            uri);
+        recovery_say(self, "    " CMD "knarr folder add DIR %s" CMD_END, shell_word(uri).text);
+        if (wants_newest(&fate))
+            print_restore(self, "DIR", 0, false);
+        print_undo(self, "DIR", &fate);
+    }
+}
+
+/* ---- all advice ---------------------------------------------------------------------------- */
+
+static void
+advise_known_folders(const struct recovery *self, const struct conf *conf)
+{
+    struct fate fates[FOLDERS_MAX];
+    char time[MOMENT_BYTES];
+    bool has_plain = false;
+
     if (self->suspect_text)
         recovery_say(self,
             "Check the watched folders and their excludes in %s, and remove any that you do not "
-            "recognise.",
+            "recognise, also from the following command, which starts their watchers.",
             conf->file);
-    recovery_say(self, "Then bring back the files that the watched folders lack:");
     for (size_t i = 0; i < conf->folder_count; i++) {
-        const struct conf_folder *folder = &conf->folders[i];
-
-        advise_parent(self, folder);
-        recovery_say(self, "    " CMD "knarr restore %s" CMD_END, shell_word(folder->path).text);
-        if (lacks_watcher(folder))
-            advise_watcher(self, conf, i);
-        may_be_elsewhere |= lacks_watcher(folder) && !suspect_had_own_watcher(self, folder);
+        fates[i] = fate_of(self, conf->folders[i].target);
+        has_plain |= !fates[i].has_alarm && !fates[i].was_undone;
     }
-    recovery_say(self,
-        "If a folder lacks nothing, its restore only says that it has found no file.");
-    if (may_be_elsewhere)
-        recovery_say(self,
-            "If a folder is on another machine, run only its restore, and do so there.");
-    if (self->at)
+    advise_local_folders(self, conf, fates);
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        if (fates[i].is_elsewhere)
+            advise_other_machine(self, &conf->folders[i], &fates[i]);
+        explain_undo(self, conf->folders[i].path, &fates[i]);
+    }
+    if (self->at && has_plain)
         recovery_say(self,
             "To also set back the files that a folder still has, add --at %s --overwrite.",
             shell_word(moment_print(self->at_ns, time)).text);
+}
+
+void
+recovery_advise_folders(const struct recovery *self, const struct conf *conf)
+{
+    if (conf->folder_count > 0)
+        advise_known_folders(self, conf);
+    advise_unknown_alarms(self, conf);
+    if (conf->folder_count == 0 && self->location && !self->kit.settings && !self->suspect_text)
+        advise_unknown_folders(self);
 }

@@ -11,7 +11,7 @@
 
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"
-#include "actors/manifest/manifest.h"
+#include "actors/manifest/folder_record.h"
 #include "actors/recovery/location.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
@@ -414,6 +414,9 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     warn_of_kit(self, &kits, &failure);
     self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */
     self->draft.keep_days = manifest_read_keep_days(place);
+    if (self->promotes)
+        blocking_read_file(place, (struct reading){ .path = FOLDER_FILE, .shows_damage = true },
+            FOLDER_FILE_BYTES_MAX, &self->folders.origin_file, &failure);
     if (recovery_suspects_kit(self) && self->kit.settings) {
         self->suspect_text = memory_print("%s", self->kit.settings);
         kit_fini(&self->kit);

@@ -126,9 +126,10 @@ advise_backups(const struct recovery *self)
 static void
 advise_next_steps(void *recovery)
 {
-    const struct recovery *self = recovery;
+    struct recovery *self = recovery;
 
-    if (self->conf->folder_count == 0)
+    recovery_read_folders(self, self->conf);
+    if (self->conf->folder_count == 0 && self->folders.alarms.length == 0)
         return;
     fputc('\n', recovery_out(self));
     recovery_advise_start(self, self->conf);
@@ -177,6 +178,7 @@ conclude(struct recovery *self, int status, bool could_start)
     if (!can_start(self))
         return;
     recovery_note_key_copy(self);
+    recovery_read_folders(self, self->conf);
     if (status != EXIT_DONE && could_start) {
         if (has_faults(self))
             advise_next_steps(self);
@@ -288,6 +290,10 @@ recovery_fini(struct recovery *self)
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free(texts[i]);
+    bytes_free(&self->folders.origin_file);
+    bytes_free(&self->folders.record);
+    bytes_free(&self->folders.alarms);
+    bytes_free(&self->folders.with_later_work);
     draft_fini(&self->draft);
     conf_free(&self->probe);
     conf_free(&self->extended);

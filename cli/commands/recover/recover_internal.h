@@ -11,6 +11,7 @@
  *     recover.c       the options, and the order of the steps
  *     origin.c        the backup: its marker, the key, and the kit
  *     suspect.c       a kit that an intruder may have written: saves its text, and says what to do
+ *     bare.c          reads that text without obeying it
  *     newest_kit.c    the kit of another backup, if that is newer
  *     attempt.c       what an unfinished recovery has written
  *     settings.c      the ov.conf for this machine
@@ -70,6 +71,13 @@ struct earlier_attempt {
     bool is_foreign; /* ov.conf is from an attempt with a backup of another server */
 };
 
+/* What the recovery has learnt about the watched folders (actors/manifest/folder_record.h). */
+struct recovered_folders {
+    struct bytes origin_file; /* for the preview of a promotion; nothing has checked its MAC */
+    struct bytes record;
+    struct bytes alarms, with_later_work; /* those that the server will raise; some of these */
+};
+
 struct recovery {
     /* The options. The draft (conf/draft.h) has the backup's location, --dir and --port. */
     struct draft draft;
@@ -102,6 +110,7 @@ struct recovery {
     char *old_primary; /* the kit's directory for the primary; or NULL */
     char *own_item;    /* the backup's entry in the settings of the first kit; or NULL */
 
+    struct recovered_folders folders;
     struct newest_kit newest;
     struct earlier_attempt attempt;
     bool is_set_up; /* the keys and ov.conf are in place */
@@ -200,8 +209,6 @@ void attempt_fini(struct earlier_attempt *);
 /* suspect.c */
 enum outcome suspect_save(struct recovery *); /* beside the new ov.conf */
 void suspect_add_folders(struct recovery *);  /* to the new text, all as external ones */
-/* Return true if the old server itself watched this folder. */
-bool suspect_had_own_watcher(const struct recovery *, const struct conf_folder *);
 void suspect_advise(const struct recovery *);
 
 /* settings.c */
@@ -261,6 +268,8 @@ enum outcome machine_prepare(struct recovery *);
 void backup_owner_change(const struct recovery *); /* only root can */
 
 /* folders.c */
+void recovery_read_folders(struct recovery *, const struct conf *); /* before a server starts */
+void recovery_warn_of_alarms(const struct recovery *); /* before a promotion of the origin */
 void recovery_advise_folders(const struct recovery *, const struct conf *);
 
 /* recover.c */

@@ -2,27 +2,22 @@
  * suspect - the kit in a recovery with --at, which an intruder may have written.
  *
  * Nothing obeys the settings of such a kit. We save their text for the operator, and read it as bare
- * JSON, only to name its secrets and its other backups. The reader of ov.conf would expand variables
- * and open files.
+ * JSON (bare.h), only to name its secrets and its other backups.
  *
  * Only the watched folders enter the new settings, because the status would otherwise be OK while they
  * are empty and unprotected. They all become external, so nothing reads or writes such a directory
- * until the operator has seen its path, and has run a command for it.
+ * until the operator has seen its path, and has named it in a restore.
  */
 #include "cli/commands/recover/recover_internal.h"
 
 #include "base/health/remedy.h"
 #include "base/names/url.h"
+#include "cli/commands/recover/bare.h"
 #include "cli/output/text.h"
 #include "conf/changes.h"
 #include "conf/invitation.h"
 #include "conf/places.h"
-#include "conf/text/comments.h"
 #include "conf/text/edit.h"
-
-#include <ctype.h>
-
-#define SAVED_ENDING ".from-backup"
 
 enum { NAMES_MAX = 64 }; /* in one list */
 
@@ -42,79 +37,15 @@ suspect_save(struct recovery *self)
     return outcome;
 }
 
-/* ---- the text as bare JSON ----------------------------------------------------------------- */
-
-/* Replace each variable outside of a string by 0, so that the text is JSON. */
-static void
-blank_variables(char *text)
-{
-    bool is_in_string = false;
-
-    for (char *at = text; *at; at++) {
-        if (is_in_string && *at == '\\' && at[1]) {
-            at++;
-        } else if (*at == '"') {
-            is_in_string = !is_in_string;
-        } else if (!is_in_string && *at == '$') {
-            const bool has_braces = at[1] == '{';
-
-            *at = '0';
-            while (
-                has_braces ? at[1] && at[1] != '}' : isalnum((unsigned char) at[1]) || at[1] == '_')
-                *++at = ' ';
-            if (has_braces && at[1])
-                *++at = ' ';
-        }
-    }
-}
-
-/* Return NULL if the text is no JSON. A byte order mark may precede the object. */
-static json_t *
-parse_bare(const char *text)
-{
-    struct conf_problems problems = { 0 };
-    size_t length = 0;
-    char *plain = comments_blank(&(struct conf_reader){ .problems = &problems },
-        view_of(view_begins(view_of(text), "\xef\xbb\xbf") ? text + 3 : text), &length);
-    json_t *json = NULL;
-
-    if (plain) {
-        blank_variables(plain);
-        json = json_loadb(plain, length, 0, NULL);
-    }
-    conf_problems_free(&problems);
-    free(plain);
-    return json;
-}
-
 /* ---- the watched folders ------------------------------------------------------------------- */
-
-/* Return the list of the old settings, or NULL. The caller releases it. */
-static json_t *
-old_folders(const struct recovery *self)
-{
-    json_t *json = self->suspect_text ? parse_bare(self->suspect_text) : NULL, *folders = NULL;
-
-    json_unpack(json, "{s:{s:{s:{s:O}}}}", "storage", "agfs", "knarr", "folders", &folders);
-    json_decref(json);
-    return folders;
-}
-
-static const char *
-text_of(const json_t *folder, const char *key)
-{
-    const char *text = json_string_value(json_object_get(folder, key));
-
-    return text ? text : "";
-}
 
 /* Add the folder to the new text, unless that would make the text invalid. */
 static void
 add_folder(struct recovery *self, const json_t *old)
 {
     char *value =
-        edit_literal(json_pack("{s:s, s:s, s:O*, s:O*, s:b}", "path", text_of(old, "path"), "uri",
-                         text_of(old, "uri"), "exclude", json_object_get(old, "exclude"), "copy",
+        edit_literal(json_pack("{s:s, s:s, s:O*, s:O*, s:b}", "path", bare_text(old, "path"), "uri",
+                         bare_text(old, "uri"), "exclude", json_object_get(old, "exclude"), "copy",
                          json_object_get(old, "copy"), "external", true),
             0);
     char *text = memory_print("%s", self->text);
@@ -133,28 +64,12 @@ add_folder(struct recovery *self, const json_t *old)
 void
 suspect_add_folders(struct recovery *self)
 {
-    json_t *folders = old_folders(self);
+    json_t *folders = bare_folders(self->suspect_text);
 
     for (size_t i = 0; i < json_array_size(folders) && i < FOLDERS_MAX; i++)
-        if (*text_of(json_array_get(folders, i), "path") != '$')
+        if (*bare_text(json_array_get(folders, i), "path") != '$')
             add_folder(self, json_array_get(folders, i));
     json_decref(folders);
-}
-
-bool
-suspect_had_own_watcher(const struct recovery *self, const struct conf_folder *folder)
-{
-    json_t *folders = old_folders(self), *old;
-    bool had = false;
-    size_t index;
-
-    json_array_foreach(folders, index, old)
-    {
-        had |= strcmp(text_of(old, "uri"), folder->uri) == 0 &&
-            !json_is_true(json_object_get(old, "external"));
-    }
-    json_decref(folders);
-    return had;
 }
 
 static bool
@@ -169,15 +84,15 @@ has_folder(const struct conf *conf, const char *uri)
 static void
 list_lacking_folders(const struct recovery *self)
 {
-    json_t *folders = old_folders(self);
+    json_t *folders = bare_folders(self->suspect_text);
 
     for (size_t i = 0; i < json_array_size(folders) && i < FOLDERS_MAX; i++) {
         const json_t *old = json_array_get(folders, i);
 
-        if (!has_folder(self->conf, text_of(old, "uri")))
+        if (!has_folder(self->conf, bare_text(old, "uri")))
             recovery_say(self,
                 "The new settings lack the folder %.200s. If it is yours, copy its entry.",
-                text_of(old, "path"));
+                bare_text(old, "path"));
     }
     json_decref(folders);
 }
@@ -244,7 +159,7 @@ void
 suspect_advise(const struct recovery *self)
 {
     char *saved = memory_print("%s" SAVED_ENDING, self->file);
-    json_t *json = self->suspect_text ? parse_bare(self->suspect_text) : NULL;
+    json_t *json = self->suspect_text ? bare_parse(self->suspect_text) : NULL;
     size_t count = 0;
 
     if (places_exists(saved))

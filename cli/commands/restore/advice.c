@@ -60,8 +60,12 @@ restore_print_counts(const struct restore_command *self)
     if (self->skipped_access)
         puts("Access keys and bucket settings stay as they are now, unless you name them. See "
              "restore in knarr(1)");
+    if (self->lacks_nothing)
+        text_line(stdout, "%s lacks no file", self->options.folder->directory);
     if (restore_has_found_nothing(&self->result) && counts[RESTORE_DIRECTORY] == 0)
         return;
+    if (options.has_several && self->options.folder && strcmp(self->path, self->options.copy) == 0)
+        printf("%s: ", shell_word(self->options.folder->directory).text);
     printf("%s %s file%s", self->options.is_dry ? "would restore" : "restored",
         text_count(written, number), plural(written));
     if (self->result.at_ns > 0)
@@ -389,7 +393,7 @@ restore_advise(struct restore_command *self)
     const uint64_t *counts = self->result.counts, written = restore_count_written(&self->result);
     char number[TEXT_FIELD_BYTES];
 
-    if (restore_has_found_nothing(&self->result))
+    if (restore_has_found_nothing(&self->result) && !self->lacks_nothing)
         explain_empty_result(self);
     print_commands(self, RESTORE_CHANGED,
         restore_has_succeeded(&self->result, self->options.folder)

@@ -140,6 +140,13 @@ has_unit_here(const struct folder *folder)
     return *service_find_folder_unit(folder->directory, unit);
 }
 
+/* Return true if the folder was on another machine than the server before a recovery. */
+static bool
+was_elsewhere(const struct folder *folder)
+{
+    return folder->state.machine == 0 && folder->state.not_machine == folder_this_machine();
+}
+
 /*
  * Another machine may well have a directory with the same path, so the watcher tells us its machine.
  * Its unit is even better proof, because its sandbox keeps the host's name from the time of the start.
@@ -155,7 +162,24 @@ is_on_this_machine(const struct folder *folder)
         return true;
     if (folder->state.machine != 0)
         return folder->state.machine == folder_this_machine();
-    return local_is_directory(parent);
+    return local_is_directory(parent) && !(options.has_several && was_elsewhere(folder));
+}
+
+/* A restore of several paths is the command after a fire, and must not guess. */
+static bool
+has_its_disk(const struct restore_command *self)
+{
+    const struct folder *folder = self->options.folder;
+    AUTO_FREE char *point = folder_find_unmounted(folder);
+    AUTO_FREE char *words = restore_same_words(self, options.at, "");
+
+    if (!point || (options.yes && !options.has_several))
+        return true;
+    call_failed("%s is not restored, because no disk is mounted at %s. Mount it, then " CMD
+                "knarr restore %s" CMD_END
+                ". If the folder has no disk of its own any more, add --yes",
+        folder->directory, point, words);
+    return false;
 }
 
 /* Return true if we may write to the folder. Otherwise print the command that may. */
@@ -166,10 +190,18 @@ may_write(const struct restore_command *self)
     AUTO_FREE char *words = restore_same_words(self, options.at, "");
     const bool is_here = is_on_this_machine(folder);
     const bool is_trusted = watched_path_is_trusted(folder) || has_unit_here(folder);
+    const bool may_be_here = is_here || (folder->state.machine == 0 && !was_elsewhere(folder));
 
     if (is_here)
         restore_add_sudo_for(folder->directory);
-    if (!is_here)
+    if (may_be_here && !has_its_disk(self))
+        return false;
+    if (!is_here && may_be_here)
+        call_failed(
+            "%s is not restored, because its parent is missing. Mount or create that, or if "
+            "the folder is on another machine, go there. Then run " CMD "knarr restore %s" CMD_END,
+            folder->directory, words);
+    else if (!is_here)
         call_failed("the folder %s is on another machine. To restore it, go to that machine, and "
                     "run " CMD "knarr restore %s" CMD_END,
             folder->directory, words);
@@ -224,6 +256,32 @@ name_skipped_folders(const struct restore_command *self)
     }
 }
 
+static bool
+is_whole_folder(const struct restore_command *self)
+{
+    return self->options.folder && strcmp(self->path, self->options.copy) == 0;
+}
+
+/*
+ * Return true for the restore that a recovery has printed. Its user wants the folder as it was, and no
+ * offer of the files that she had deleted before. Soon the same words ask for such an offer again.
+ */
+static bool
+follows_recovery(const struct restore_command *self)
+{
+    constexpr uint64_t DAY_NS = UINT64_C(86'400'000'000'000);
+    const struct restore_hints *hints = &self->result.hints;
+
+    if (!is_whole_folder(self) || options.at)
+        return false;
+    const struct message_folder *state = &self->options.folder->state;
+
+    return state->recovered_ns > 0 &&
+        (hints->count == 0 || hints->at[0].at_ns < state->recovered_ns) &&
+        (options.has_several || state->current_ns == 0 ||
+            clock_wall_ns() < state->recovered_ns + DAY_NS);
+}
+
 /*
  * Have the watcher copy the files that we have replaced. It would take them for busy files and delay
  * them, while the server's clients went on reading the damage. The restore itself is done, so we do
@@ -241,8 +299,9 @@ follow_watcher(const struct restore_command *self)
 
     if (is_dry || self->result.is_aborted)
         return;
-    if (folder->state.watcher == WATCHER_ALIVE &&
-        counts[RESTORE_REPLACED] + counts[RESTORE_DELETED] > 0) {
+    if ((folder->state.watcher == WATCHER_ALIVE &&
+            counts[RESTORE_REPLACED] + counts[RESTORE_DELETED] > 0) ||
+        (folder->state.lost > 0 && is_whole_folder(self))) {
         call_capture_errors(&ignored);
         if (watch_flush(self->call->knarr, self->options.uri, WAIT_MS) == EXIT_DONE)
             folders_ask(self->call->knarr, folder->uri, FOLDER_LIST, &now, &result);
@@ -339,14 +398,24 @@ restore(struct restore_command *self, struct period period)
 
     if (gives_up && !folder)
         return call_usage(self->call, "--give-up is only for a path in a watched folder");
-    if ((folder && !may_write(self)) || !connect_reader(self, period))
+    if (folder && !may_write(self)) /* no command could do more here for another machine's folder */
+        return options.has_several && was_elsewhere(folder) ? EXIT_DONE : EXIT_FAILED;
+    if (!connect_reader(self, period))
         return EXIT_FAILED;
     if (self->options.uri)
         restore_run(&self->options, &self->result);
     else
         restore_all(self);
-    has_succeeded = restore_has_succeeded(&self->result, folder);
+    if (follows_recovery(self)) {
+        restore_result_fini(&self->result);
+        self->result.hints = (struct restore_hints){};
+        self->lacks_nothing = restore_has_found_nothing(&self->result) && self->has_begun &&
+            local_is_directory(folder->directory);
+    }
+    has_succeeded = self->lacks_nothing || restore_has_succeeded(&self->result, folder);
     restore_end_report(self);
+    if (has_succeeded && !is_dry && is_whole_folder(self))
+        has_succeeded = folder_start_watcher(self->call, folder);
     if (folder && self->has_begun)
         follow_watcher(self);
     return has_succeeded ? EXIT_DONE : EXIT_FAILED;

@@ -128,6 +128,7 @@ def recover(ann, original):
     has(output, "encryption  on", "backup 'second' was not seen", "If you accept the result", "Start the server: sudo systemctl start knarr")
     ann.does("sudo systemctl start knarr")
     assert "backup 'eu' was not seen" not in output and "backup 'cloud' was not seen" not in output
+    assert len(re.findall("knarr (?:restore|folder) ", output)) == 1, output
     for command in re.findall(r"^    ((?:sudo )?knarr .*)", output, re.M):
         print("$", command, flush=True)
         ann.does("sudo knarr backup remove second" if command.endswith(" second") else command)

@@ -10,7 +10,8 @@ import subprocess
 
 import pytest
 
-from support import LeftOut, backup, content_of, flaky, has, health, replace, tree, until
+from support import MIB, LeftOut, backup, content_of, flaky, has, health, replace, tree, until
+from support.disks import Mounted
 from support.new_machine import burn, configure, copy_key, kit_of, recover, store_kit
 from support.trees import make
 from support.versions import moment
@@ -40,12 +41,12 @@ def lose_folders(site):
     shutil.rmtree(site.path("photos/2026"))
 
 
-def last_commands(site, said):
-    """Return the words after `knarr` of the commands for the folders. Each folder must have its restore, once."""
+def last_command(site, said):
+    """Return the words after `knarr` of the one command for all folders."""
     assert said.count("watched folders lack") == 1, said
-    commands = [shlex.split(line) for line in re.findall(r"^    (?:sudo )?knarr (.*)", said.split("watched folders lack")[1], re.M)]
-    assert [words[-1] for words in commands if "restore" in words] == [site.path(name) for name in FOLDERS], said
-    return commands
+    words, = [shlex.split(line) for line in re.findall(r"^    (?:sudo )?knarr (.*)", said.split("watched folders lack")[1], re.M)]
+    assert words[words.index("restore") + 1:] == [site.path(name) for name in FOLDERS], said
+    return words
 
 
 def stays_unhealthy(site):
@@ -58,11 +59,12 @@ def stays_unhealthy(site):
 
 
 def follow(site, said, originals):
-    commands = last_commands(site, said)
+    words = last_command(site, said)
     site.start()
     stays_unhealthy(site)
-    for words in commands:
-        (site.start_client if "watch" in words else site.knarr)(*words)
+    for line in re.findall(r"To start the watcher of .*: knarr (.*)", site.knarr(*words)):
+        assert "watch" in shlex.split(line)  # only the user can run a watcher that was hers
+        site.start_client(*shlex.split(line))
     health.poll(site, lambda: not health.problems(site), "OK")
     for name in FOLDERS:
         assert {path: content for path, content in tree(site.path(name)).items() if not path.startswith(b".knarr")} == originals[name]
@@ -96,10 +98,10 @@ def test_a_recovery_without_one_backup_names_the_folders_even_if_it_is_repeated(
     burn(site)
     shutil.rmtree(site.path("burnt"))
     for _ in "first", "repeated":
-        last_commands(site, recover(site, "--key", key, code=1))
+        last_command(site, recover(site, "--key", key, code=1))
     done = site.run("recover", "--json")
     assert (done.returncode, json.loads(done.stdout)["ok"]) == (1, False)
-    last_commands(site, done.stderr.decode())
+    last_command(site, done.stderr.decode())
 
 
 @pytest.mark.parametrize("is_external, goes_back", [(False, True), (True, False), pytest.param(False, False, marks=pytest.mark.slow),
@@ -123,8 +125,7 @@ def test_after_at_the_printed_options_set_a_surviving_folder_back(site):
     said = site.knarr("recover", "--at", before, "--overwrite")
     site.start()
     health.expect(site, "folder_differs", uri_of("photos"))
-    for words in last_commands(site, said):
-        site.knarr(*words, *shlex.split(re.search(r"add (--at .* --overwrite)", said)[1]))
+    site.knarr(*last_command(site, said), *shlex.split(re.search(r"add (--at .* --overwrite)", said)[1]))
     assert content_of(site.path("photos/2026/2.jpg")) == b"two"
     health.poll(site, lambda: not health.problems(site), "OK")
 
@@ -148,8 +149,11 @@ def test_nothing_reads_a_folder_that_an_intruder_has_put_into_the_kit(site):
         {"path": site.path("photos"), "uri": uri_of("photos"), "exclude": ["*.tmp"], "external": True},
         {"path": site.path("private"), "uri": "viking://resources/loot", "external": True}]
     site.start()
+    has(site.knarr("restore", "viking://resources/photos"), "knarr config unset 'knarr.folders[0].external'")
     site.knarr("folder", "remove", site.path("private"))
-    site.knarr("config", "unset", "knarr.folders[0].external")
+    has(site.knarr("restore", site.path("photos")), "is watched again")
+    assert json.loads(content_of(site.conf))["storage"]["agfs"]["knarr"]["folders"] == [
+        {"path": site.path("photos"), "uri": uri_of("photos"), "exclude": ["*.tmp"]}]
     health.ends_ok(site)
     site.refused("stat", "loot/secret")
 
@@ -187,6 +191,77 @@ def test_a_folder_whose_parent_is_missing_gets_no_files_before_its_disk(site):
     os.mkdir(site.path("disk"))
     site.knarr("restore", site.path("disk/photos"))
     assert content_of(site.path("disk/photos/a")) == b"a"
+
+
+@pytest.mark.parametrize("names", [["photos"], list(FOLDERS)], ids=["one", "several"])
+def test_the_printed_restore_offers_no_deleted_files_and_a_folder_may_lack_nothing(site, names):
+    watch(site)
+    os.remove(site.path("photos/1.jpg"))
+    site.in_sync()
+    key = copy_key(site)
+    burn(site)
+    shutil.rmtree(site.path("photos"))
+    recover(site, "--key", key)
+    site.start()
+    for outcome in "restored 2 files", "photos lacks no file":
+        said = site.knarr("restore", *map(site.path, names))
+        assert outcome in said and "deleted" not in said, said
+    site.knarr("restore", site.path("Ann's letters"))
+    health.ends_ok(site)
+    make(site, {"second": b"second"}, "Ann's letters")
+    os.remove(site.path("Ann's letters/only"))
+    site.in_sync()
+    has(site.knarr("restore", site.path("Ann's letters"), code=1), "namely only")
+
+
+@pytest.mark.parametrize("top", ["usb", "usb/photos"])
+def test_the_printed_restore_writes_nothing_into_the_mount_point_of_a_missing_disk(site, top):
+    with Mounted(site, "usb", MIB):
+        make(site, {"a": b"a"}, top)
+        make(site, {"b": b"b"}, "letters")
+        configure(site, knarr={"folders": [{"path": site.path(name), "uri": uri_of(name)} for name in (top, "letters")]})
+        site.start()
+        site.in_sync()
+        health.ends_ok(site)
+        key = copy_key(site)
+        burn(site)
+    shutil.rmtree(site.path("letters"))
+    words = shlex.split(re.search(r"knarr (restore .*)", recover(site, "--key", key))[1])
+    site.start()
+    for more in (), ("--yes",):
+        has(site.refused(*words, *more), "no disk is mounted at %s." % site.path("usb"))
+    assert (os.listdir(site.path("usb")), content_of(site.path("letters/b"))) == ([], b"b")
+    os.rmdir(site.path("usb"))
+    with Mounted(site, "usb", MIB):
+        site.knarr(*words)
+        assert content_of(site.path(top, "a")) == b"a"
+        health.ends_ok(site)
+
+
+def test_the_folder_of_another_machine_is_named_and_skipped(site):
+    laptop = ["unshare", "--uts", "sh", "-c", 'hostname laptop && exec "$@"', "sh", os.path.join(site.programs, "knarr")]
+    if subprocess.run([*laptop, "--version"], capture_output=True).returncode:
+        raise LeftOut("needs a namespace for the host name")
+    for name in "far", "near":
+        make(site, {"a": b"a"}, name)
+    configure(site, knarr={"folders": [{"path": site.path(name), "uri": uri_of(name), "external": name == "far"} for name in ("far", "near")]})
+    site.start()
+    site.clients.append(subprocess.Popen([*laptop, "folder", "watch", site.path("far")], env=site.environment(), stderr=site.log))
+    health.ends_ok(site)
+    site.in_sync()
+    site.clients[0].kill()
+    key = copy_key(site)
+    burn(site)
+    for name in "far", "near":
+        shutil.rmtree(site.path(name))
+    has(recover(site, "--key", key), "lack:\n    knarr restore %s\n%s is on another machine" % (site.path("near"), site.path("far")))
+    site.start()
+    done = site.run("restore", site.path("far"), site.path("near"))
+    assert (done.returncode, done.stdout.decode()) == (0, site.path("near") + ": restored 1 file from the primary\n")
+    has(done.stderr.decode(), "%s is on another machine" % site.path("far"))
+    assert (os.path.exists(site.path("far")), content_of(site.path("near/a"))) == (False, b"a")
+    subprocess.run([*laptop, "restore", site.path("far")], env=site.environment(), check=True, capture_output=True)
+    assert content_of(site.path("far/a")) == b"a"
 
 
 # ---- the comparison ------------------------------------------------------------------------------

@@ -2,15 +2,19 @@
 
 import contextlib
 import os
+import re
+import shlex
+import shutil
 import signal
 import time
 
 from proxy import Proxy
 from services import Ceph
-from support import backup, content_of, has, tree, until
+from support import backup, content_of, has, health, tree, until
 from support.buckets import VERSIONING, set_up, store
 from support.new_machine import RESOURCES, Region, burn, configure, copy_key
 from support.promotion import fill, serves_files
+from support.trees import make
 from support.versions import moment
 
 
@@ -52,6 +56,27 @@ def test_a_bucket_its_credentials_and_the_key_are_enough(site):
         site.write("new", "new", "--wait")
         assert site.knarr("cat", "box") == "content"
         site.knarr("verify", "--content")
+
+
+def test_a_bucket_keeps_the_alarm_of_a_folder(site):
+    photos = {"%d.jpg" % number: b"photo %d" % number for number in range(25)}
+    make(site, photos, "photos")
+    with Ceph() as service:
+        configure(site, cloud(service, "alarm"), encrypts=True, knarr={"folders": [{"path": site.path("photos"), "uri": "viking://resources/photos"}]})
+        site.start()
+        site.in_sync()
+        health.ends_ok(site)
+        make(site, {name: b"pay for " + name.encode() for name in photos}, "photos")
+        site.in_sync()
+        key = copy_key(site)
+        burn(site, signal.SIGKILL)
+        shutil.rmtree(site.path("photos"))
+        said = recover(site, service, "%s/%s/alarm" % (service.url, service.bucket), "--key", key)
+        site.start()
+        assert "folder_lost_files" in health.problems(site)
+        site.knarr(*shlex.split(re.search(r"knarr (restore .*)", said)[1]))
+        assert {name: content_of(site.path("photos", name)) for name in photos} == photos
+        health.poll(site, lambda: not health.problems(site), "OK")
 
 
 def test_a_bucket_becomes_the_primary_of_a_new_machine_and_stops_the_old_server(old):
