@@ -255,6 +255,9 @@ void catalog_brief_rows_after(struct catalog *, uint64_t position, catalog_follo
 /* Visit such brief rows below `path`, in path order. */
 void catalog_brief_rows_below(struct catalog *, const char *path, uint64_t position,
     catalog_follow *each, void *context);
+/* Likewise, but only the files whose last change came after this time. */
+void catalog_brief_files_since(struct catalog *, const char *path, uint64_t after_ns,
+    catalog_follow *each, void *context);
 void catalog_tombstones(struct catalog *, const char *below, catalog_follow *each, void *context);
 /* Return true if a file below `path` had its last change before `first_ns`, or after `last_ns`. */
 bool catalog_has_file_outside(struct catalog *, const char *path, uint64_t first_ns,

@@ -154,6 +154,9 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(FILE_OUTSIDE,                                                                        \
         "SELECT 1 FROM file WHERE path > ?1 AND path < ?2 AND kind <> 1 AND kind <> 2"             \
         " AND (changed_ns < ?3 OR changed_ns > ?4) LIMIT 1")                                       \
+    STATEMENT(BRIEF_SINCE,                                                                         \
+        BRIEF " WHERE changed_ns > ?1 AND path > ?2 AND path < ?3 AND kind <> 1 AND kind <> 2 "    \
+              "ORDER BY path")                                                                     \
     STATEMENT(BRIEF_BELOW,                                                                         \
         BRIEF " WHERE +position > ?1 AND path > ?2 AND path < ?3 ORDER BY path")                   \
     STATEMENT(FAILED_PUT,                                                                          \

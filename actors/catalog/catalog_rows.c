@@ -397,6 +397,17 @@ catalog_brief_rows_below(struct catalog *self, const char *path, uint64_t positi
 }
 
 void
+catalog_brief_files_since(struct catalog *self, const char *path, uint64_t after_ns,
+    catalog_follow *each, void *context)
+{
+    sqlite3_stmt *statement = catalog_begin(self, BRIEF_SINCE);
+    struct catalog_range range;
+
+    catalog_bind_below(statement, 2, &range, path, "");
+    visit_brief_rows(self, statement, after_ns, each, context);
+}
+
+void
 catalog_tombstones(struct catalog *self, const char *below, catalog_follow *each, void *context)
 {
     sqlite3_stmt *statement = catalog_begin(self, BRIEF_TOMBSTONES);

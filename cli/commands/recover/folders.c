@@ -7,7 +7,8 @@
  *
  * One `knarr restore` serves all folders of this machine. But the newest files of a folder with an alarm
  * may be an attacker's, so it gets its undo instead. If there is later work, it gets both, and the undo
- * comes last: a plain restore replaces no file, so after the undo it could not bring back any edit.
+ * comes second: a plain restore replaces no file, so after the undo it could not bring back any edit. An
+ * undo that overwrites also sets back the later edits in its directory, so a third command names those.
  */
 #include "cli/commands/recover/recover_internal.h"
 
@@ -15,6 +16,7 @@
 #include "actors/journal/notes.h"
 #include "actors/manifest/folder_record.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/health/remedy.h"
 #include "base/names/moment.h"
 #include "base/names/path.h"
@@ -23,6 +25,8 @@
 #include "transport/folder.h"
 
 #include <errno.h>
+
+constexpr size_t LATER_FILES_MAX = 20; /* in a command */
 
 /* What the recovery's record says about one folder. */
 struct fate {
@@ -34,6 +38,36 @@ struct fate {
 };
 
 /* ---- the record ---------------------------------------------------------------------------- */
+
+struct later_files {
+    struct bytes paths; /* each with a NUL */
+    size_t count;
+};
+
+static bool
+add_later_file(void *context, const struct catalog_row *row)
+{
+    struct later_files *later = context;
+
+    bytes_add(&later->paths, (struct view){ row->path, strlen(row->path) + 1 });
+    return ++later->count <= LATER_FILES_MAX;
+}
+
+/* A file from before the end of the loss may be the attacker's last one, so we never offer that. */
+static void
+read_later_work(struct recovered_folders *self, struct catalog *catalog,
+    const struct message_alarm *alarm)
+{
+    AUTO_FREE char *hit = memory_print("%.*s%.*s", VIEW(alarm->path), VIEW(alarm->below));
+    struct later_files later = {};
+
+    packed_alarms_append(&self->with_later_work, alarm);
+    if (alarm->overwrites)
+        catalog_brief_files_since(catalog, hit, alarm->end_ns, add_later_file, &later);
+    if (later.count <= LATER_FILES_MAX)
+        bytes_add(&self->later_files, bytes_view(&later.paths));
+    bytes_free(&later.paths);
+}
 
 void
 recovery_read_folders(struct recovery *self, const struct conf *conf)
@@ -51,7 +85,7 @@ recovery_read_folders(struct recovery *self, const struct conf *conf)
     folders->alarms = journal_unclaimed_alarms(catalog);
     for (struct view rest = bytes_view(&folders->alarms); packed_alarms_next(&rest, &alarm);)
         if (journal_has_later_work(catalog, &alarm))
-            packed_alarms_append(&folders->with_later_work, &alarm);
+            read_later_work(folders, catalog, &alarm);
 }
 
 void
@@ -109,12 +143,32 @@ print_restore(const struct recovery *self, const char *words, uint64_t at_ns, bo
         at_ns ? shell_word(moment_print(at_ns, time)).text : "", overwrites ? " --overwrite" : "");
 }
 
+/* Return the local paths of the later files in the undo's directory, quoted; or NULL. */
+static char *
+words_for_later_files(const struct recovery *self, const char *directory, const struct fate *fate)
+{
+    const struct bytes *paths = &self->folders.later_files;
+    struct bytes words = {};
+
+    for (size_t at = 0; fate->has_alarm && at < paths->length; at += strlen(paths->at + at) + 1) {
+        if (!path_is_under(view_of(paths->at + at), fate->alarm.path))
+            continue;
+        AUTO_FREE char *local =
+            memory_print("%s%s", directory, paths->at + at + fate->alarm.path.length);
+
+        bytes_add_text(&words, words.length > 0 ? " " : "");
+        bytes_add_text(&words, shell_word(local).text);
+    }
+    return words.length > 0 ? bytes_text(&words) : nullptr;
+}
+
 static void
 print_undo(const struct recovery *self, const char *directory, const struct fate *fate)
 {
     const struct view below = fate->has_later_work ? fate->alarm.below : view_of("");
     AUTO_FREE char *hit = memory_print("%s%.*s", directory, VIEW(below));
     AUTO_FREE char *word = memory_print("%s", shell_word(directory).text);
+    AUTO_FREE char *later = words_for_later_files(self, directory, fate);
 
     if (fate->was_undone)
         print_restore(self, word, self->at_ns, true);
@@ -122,19 +176,27 @@ print_undo(const struct recovery *self, const char *directory, const struct fate
         print_restore(self, shell_word(hit).text, fate->alarm.undo_ns, fate->alarm.overwrites);
     if (fate->has_alarm && fate->alarm.earlier_ns > 0)
         print_restore(self, word, fate->alarm.earlier_ns, false);
+    if (later)
+        print_restore(self, later, self->at ? self->at_ns : clock_wall_ns(), true);
 }
 
 static void
 explain_undo(const struct recovery *self, const char *name, const struct fate *fate)
 {
-    if (!fate->has_alarm && !fate->was_undone)
-        return;
-    recovery_say(self, "%s had an alarm, so its restore with --at goes back to before the loss.%s",
-        name,
-        fate->has_later_work && fate->alarm.overwrites
-            ? " That also sets back the files that you have edited since, whose newest bytes stay "
-              "as versions."
-            : "");
+    AUTO_FREE char *later = words_for_later_files(self, name, fate);
+
+    if (fate->has_alarm || fate->was_undone)
+        recovery_say(self,
+            "%s had an alarm, so its %srestore with --at goes back to before the loss.", name,
+            later ? "first " : "");
+    if (later)
+        recovery_say(self,
+            "The last one keeps the files that you have changed since. Leave out any that you do "
+            "not recognise.");
+    else if (fate->has_later_work && fate->alarm.overwrites)
+        recovery_say(self,
+            "If that replaces files that you have edited since, it names them, and their newest "
+            "bytes stay as versions.");
     if (fate->has_alarm)
         recovery_say(self,
             "If that loss was intended, restore the folder only without --at, and then see the "

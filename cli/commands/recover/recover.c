@@ -291,6 +291,7 @@ recovery_fini(struct recovery *self)
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free(texts[i]);
     bytes_free(&self->folders.origin_file);
+    bytes_free(&self->folders.later_files);
     bytes_free(&self->folders.record);
     bytes_free(&self->folders.alarms);
     bytes_free(&self->folders.with_later_work);

@@ -76,6 +76,7 @@ struct recovered_folders {
     struct bytes origin_file; /* for the preview of a promotion; nothing has checked its MAC */
     struct bytes record;
     struct bytes alarms, with_later_work; /* those that the server will raise; some of these */
+    struct bytes later_files;             /* of those, if they are few: paths, each with a NUL */
 };
 
 struct recovery {

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from support import AT_WORKERS, MIB, LeftOut, backup, content_of, has, health, replace, until
+from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, health, replace, until
 from support.disks import Mounted, use_up
 from support.new_machine import burn, configure, copy_key, joined_worker, recover
 from support.trees import make
@@ -25,12 +25,12 @@ def disk(site, name):
     return backup(name, site.path(name), keep_days=30)
 
 
-def watch(site, *items, files=ALL, settings=None, **more):
+def watch(site, *items, files=ALL, settings=None, start=None, **more):
     if AT_WORKERS:
         raise LeftOut("needs the backups in the server")
     make(site, files, "photos")
     configure(site, *items, knarr={"folders": [{"path": site.path("photos"), "uri": URI}], **(settings or {})}, **more)
-    site.start()
+    (start or site.start)()
     health.ends_ok(site)
     site.in_sync()
 
@@ -122,6 +122,21 @@ def test_later_work_comes_back_before_the_undo_which_leaves_other_directories_al
     assert restores(health.expect(site, "folder_lost_files", URI))[0] == newest
     run_all(site, [newest, undo])
     ends_with(site, {**wanted, "letters/new": b"later work"})
+
+
+def test_an_edit_after_the_loss_outlives_the_undo_of_its_directory(site):
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    watch(site, start=lambda: clocks.start(site, "-60m"))
+    attack(site)
+    clocks.set_clock(site, "+0")
+    later = {"letters/0": b"edited later", "0/new": b"new"}
+    make(site, later, "photos")
+    site.in_sync()
+    commands = restores(reinstall(site))
+    site.start()
+    run_all(site, commands)
+    ends_with(site, {**ALL, **later})
 
 
 def test_an_intended_loss_keeps_its_newest_files_while_the_folder_is_empty(site):
