@@ -95,18 +95,17 @@ raise_from_ledger(struct journal *journal, struct alarm *self)
     const bool is_burst = holds_most_of_loss(self, worst);
     const uint64_t first_ns = is_burst ? worst.start_ns : ledger_first_loss_ns(journal, self);
 
+    state->since_ns = first_ns > 0 ? first_ns - 1 : 0;
+    state->first_overwrites = state->is_accepted = 0;
     if (is_burst)
         await_burst(journal, self, worst);
     else if (first_ns > 0)
-        ledger_await(journal, self, first_ns - 1, UINT64_MAX);
+        ledger_await(journal, self, state->since_ns, UINT64_MAX);
     state->bursts.worst = (struct burst){};
-    if (self->awaited == 0) {
+    if (self->awaited == 0)
         raise_unexplained(journal, self);
-        return;
-    }
-    state->since_ns = first_ns - 1;
-    state->slow_ns = is_burst ? 0 : state->since_ns;
-    state->is_accepted = false;
+    else if (!is_burst)
+        state->slow_ns = state->since_ns;
 }
 
 /* ---- the check ------------------------------------------------------------------------------- */

@@ -31,6 +31,7 @@ struct alarm_state {
     uint64_t undo_ns, overwrites, until_ns; /* as in struct undo, without the moment */
     uint64_t
         slow_ns; /* the undo of a slow attack, until it starts; every loss then belongs to it */
+    uint64_t first_overwrites; /* awaited losses of the first undo that are no removals */
     uint64_t lacks_ledger;
     uint64_t ended_ns, is_accepted; /* the last alarm; until alarm_note_current() */
     uint64_t unswept;               /* losses that the ledger has gained since its last sweep */

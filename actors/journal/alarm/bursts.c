@@ -4,7 +4,6 @@
 
 constexpr uint64_t SAME_ATTACK_NS = 60 * BURST_PAUSE_NS;
 constexpr uint64_t AFTER_EDITS_NS = UINT64_C(3'000'000'000); /* a program takes no such break */
-constexpr uint64_t EDITS_MAX = 3;
 
 static bool
 goes_on(uint64_t start_ns, uint64_t end_ns, uint64_t at_ns)
@@ -50,7 +49,8 @@ bursts_place(struct bursts *self, const struct damage *damage)
         follows_renames(self, damage->at_ns) && damage->renamed_ns >= self->renames_start_ns;
     const uint64_t start_ns = was_renamed ? self->renames_start_ns : damage->at_ns;
     const bool follows_edits = (was_renamed || !damage->is_overwrite) && !latest->has_removal &&
-        latest->lost + latest->young <= EDITS_MAX && start_ns >= latest->end_ns + AFTER_EDITS_NS;
+        latest->lost + latest->young <= BURST_EDITS_MAX &&
+        start_ns >= latest->end_ns + AFTER_EDITS_NS;
 
     if (follows_edits || damage->at_ns < latest->start_ns ||
         !goes_on(latest->start_ns, latest->end_ns, MAX(start_ns, latest->start_ns))) {

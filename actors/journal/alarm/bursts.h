@@ -20,6 +20,7 @@
 
 constexpr uint64_t BURST_PAUSE_NS = UINT64_C(60'000'000'000);
 constexpr uint64_t BURST_LARGE_FILES = 20; /* so many are no ordinary work */
+constexpr uint64_t BURST_EDITS_MAX = 3;    /* a person may save so many around a removal */
 
 struct burst {
     uint64_t start_ns, end_ns; /* 0: there is none */

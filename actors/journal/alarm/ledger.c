@@ -60,10 +60,43 @@ is_lost_since(const struct catalog_loss *loss, uint64_t undo_ns)
         !(loss->kind == LOSS_REMOVED && loss->is_young && loss->row.changed_ns > undo_ns);
 }
 
+/*
+ * Return true if the alarm would rather wait for a later content of the path. Otherwise:
+ *
+ *     1. The user clears out a directory, saves her thesis, and does not look at the status.
+ *     2. Weeks later, ransomware overwrites the finished text.
+ *     3. The commands bring back the draft from before she cleared out.
+ *
+ * Test: an_attack_gets_its_own_undo_during_an_unanswered_alarm, in alarm_story.py.
+ */
+static bool
+is_edit(const struct alarm_state *state, const struct catalog_loss *loss)
+{
+    return loss->kind == LOSS_OVERWRITTEN && loss->undo_ns == state->since_ns &&
+        state->first_overwrites <= BURST_EDITS_MAX && state->slow_ns == 0;
+}
+
+static bool
+give_up_edit(void *context, const struct catalog_loss *loss)
+{
+    const struct alarm_visit *visit = context;
+
+    if (loss_is_awaited(loss) && is_edit(&visit->alarm->state, loss)) {
+        catalog_loss_delete(visit->journal->catalog, loss->row.path, loss->row.seq);
+        visit->alarm->awaited--;
+    }
+    return true;
+}
+
 /* Store a loss that is not back, as one of this undo. 0: of none. */
 static void
 store(struct journal *journal, struct alarm *self, struct catalog_loss loss, uint64_t undo_ns)
 {
+    if (undo_ns > self->state.since_ns)
+        catalog_losses_at(journal->catalog, loss.row.path, give_up_edit,
+            &(struct alarm_visit){ .journal = journal, .alarm = self });
+    else if (undo_ns > 0 && loss.kind == LOSS_OVERWRITTEN)
+        self->state.first_overwrites++;
     self->awaited += undo_ns > 0 && loss.undo_ns == 0;
     self->is_plan_current = false;
     if (undo_ns > 0)
@@ -122,7 +155,7 @@ find_earlier_loss(void *context, const struct catalog_loss *loss)
 {
     struct walk *walk = context;
 
-    walk->is_found |= loss_is_awaited(loss) ||
+    walk->is_found |= (loss_is_awaited(loss) && !is_edit(&walk->alarm->state, loss)) ||
         (!loss->is_back && loss->kind != LOSS_MOVED &&
             loss->lost_ns >= walk->alarm->state.bursts.latest.start_ns);
     delete_if_needless(walk, loss, true);
@@ -322,7 +355,7 @@ await_first(void *context, const struct catalog_loss *loss)
         store(walk->journal, walk->alarm, *loss, walk->undo_ns);
         walk->is_awaited = true;
     }
-    walk->is_awaited |= loss_is_awaited(loss);
+    walk->is_awaited |= loss_is_awaited(loss) && !is_edit(&walk->alarm->state, loss);
     return true;
 }
 

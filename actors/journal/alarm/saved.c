@@ -38,6 +38,7 @@ static const struct {
     NUMBER("overwrites", overwrites),
     NUMBER("until", until_ns),
     NUMBER("slow", slow_ns),
+    NUMBER("first-overwrites", first_overwrites),
     NUMBER("lacks-ledger", lacks_ledger),
     NUMBER("ended", ended_ns),
     NUMBER("accepted", is_accepted),

@@ -474,6 +474,7 @@ def clear_out_and_work(site):
     at(site, 500)
     remove(site, "junk")
     old = printed(site)
+    edit(site, "notes/7")
     for step, name in enumerate(["notes/0", "old/0.jpg", "notes/1", "notes/2", "notes/3", "thesis"]):
         at(site, 400 - 10 * step)
         edit(site, name)
@@ -646,6 +647,25 @@ def test_an_acceptance_covers_an_undo_that_the_watcher_has_not_sent_but_no_new_a
     start_watcher(site)
     until(lambda: site.run("wait").returncode == 0, "the watcher has sent the files")
     assert ("folder_lost_files" in problems(site)) == is_attacked_again
+
+
+@pytest.mark.parametrize("version", ["1.0", "1.2"])
+def test_an_alarm_of_an_earlier_version_keeps_its_time_and_waits_for_each_content(site, version):
+    watching(site, {**NOTES, **OLD})
+    encrypt_in_place(site, [*OLD, "notes/0"])
+    words = printed(site)
+    site.stop()
+    with contextlib.closing(sqlite3.connect(site.path("data/.knarr/catalog.db"))) as catalog, catalog:
+        name, at_ns = catalog.execute("SELECT * FROM number WHERE name GLOB 'folder:alarm-undo:*'").fetchone()
+        numbers = {"before-loss": at_ns} if version == "1.0" else {"dated": 1, "worst-start": at_ns + 1, "worst-end": at_ns + 10 ** 10, "worst-overwritten": 41}
+        catalog.execute("DELETE FROM number WHERE name GLOB 'folder:alarm-*' OR name GLOB '*ledger:*'")
+        catalog.execute("DELETE FROM loss")
+        catalog.executemany("INSERT INTO number VALUES (?, ?)", [(name.replace("alarm-undo", old), value) for old, value in numbers.items()])
+    site.start()
+    assert printed(site)[2:] == words[2:]
+    until(lambda: undos(site) == [words], "the backup has listed the lost files")
+    site.knarr(*words)
+    follow(site, {**NOTES, **OLD})
 
 
 def with_folder(rig, name, conf):

@@ -222,7 +222,9 @@ def test_a_full_backup_does_not_thin_out_a_version_from_before_the_loss(site):
         begin(site)
         save([b"1", b"22", b"333", b"4444", b"the best draft"])
         before = moment(site)
-        attack(site)
+        make(site, {name: os.urandom(len(content)) for name, content in PHOTOS.items()})
+        expect(site, "folder_lost_files", URI)
+        site.in_sync()
         attacked = time.time()
         until(lambda: time.time() > attacked + 11, "the loss has ended")
         save([b"pay" * number for number in range(1, 6)])
@@ -230,7 +232,7 @@ def test_a_full_backup_does_not_thin_out_a_version_from_before_the_loss(site):
         site.knarr("put", "-", "film", stdin=bytes(range(256)) * 1000)
         until(lambda: "No space" in site.knarr("status"), "the backup is full")
         until(lambda: b"pay" not in map(content_or_none, glob.glob(site.path("far/.knarr-prior/*"))), "it has thinned")
-        assert site.knarr("cat", URI + "/thesis", "--at", before) == "the best draft"
+        assert site.run("cat", URI + "/thesis", "--at", before).stdout == b"the best draft"
 
 
 def content_or_none(path):
