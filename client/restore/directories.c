@@ -69,11 +69,12 @@ note_verdict(struct known_directory *known, int fd, bool is_exposed)
 void
 restore_forget_directories(struct restore_folder *folder)
 {
-    while (folder->known_directories) {
-        struct known_directory *first = folder->known_directories;
+    struct known_directory *known = folder->known_directories;
 
-        HASH_DEL(folder->known_directories, first);
-        free(first);
+    HASH_CLEAR(hh, folder->known_directories);
+    for (struct known_directory *next; known; known = next) {
+        next = known->hh.next;
+        free(known);
     }
 }
 

@@ -278,6 +278,36 @@ judge_existing(struct step *self)
                 step_stays_as_version(self, self->hash)));
 }
 
+void
+restore_give_up_in(struct restore *self, const char *directory)
+{
+    const char *below = restore_below_top(self, directory);
+    const struct bytes *runs = &self->folder.note.runs;
+
+    for (size_t at = 0; at < runs->length; at += strlen(runs->at + at) + 1) {
+        AUTO_FREE char *aside = memory_print("%s%s" INTERNAL_PREFIX "/replaced/%s", below,
+            *below ? "/" : "", runs->at + at);
+        const int error = swap_give_up(self->folder.top_fd, aside);
+        struct knarr_result result = { .outcome = KNARR_DONE };
+
+        if (error)
+            local_refuse(&result, aside, "deleted", error);
+        restore_check(self, &result);
+    }
+}
+
+void
+restore_give_up_above(struct restore *self)
+{
+    AUTO_FREE char *path = view_dup(view_of(self->options->path));
+
+    for (; restore_is_within(path, self->options->copy);
+         path[path_parent(view_of(path)).length] = '\0')
+        restore_give_up_in(self, path);
+    if (self->folder.note.runs.length > 0)
+        restore_emit(self, (struct restore_event){ .kind = RESTORE_GIVEN_UP });
+}
+
 /* ---- changes --------------------------------------------------------------------------------- */
 
 void

@@ -30,9 +30,12 @@ static struct linked_file *
 find(const struct step *step)
 {
     const struct shared_files *self = step->restore->folder.shared;
-    const struct inode inode = { step->existing.found.st_dev, step->existing.found.st_ino };
     struct linked_file *file = nullptr;
+    struct inode inode;
 
+    memset(&inode, 0, sizeof inode); /* the key is its bytes */
+    inode.device = step->existing.found.st_dev;
+    inode.number = step->existing.found.st_ino;
     HASH_FIND(hh, self->linked, &inode, sizeof inode, file);
     return file;
 }
@@ -87,11 +90,11 @@ void
 shared_files_free(struct shared_files **shared)
 {
     struct shared_files *self = *shared;
+    struct linked_file *file = self->linked;
 
-    while (self->linked) {
-        struct linked_file *file = self->linked;
-
-        HASH_DEL(self->linked, file);
+    HASH_CLEAR(hh, self->linked);
+    for (struct linked_file *next; file; file = next) {
+        next = file->hh.next;
         free(file->path);
         free(file);
     }

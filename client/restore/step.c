@@ -404,10 +404,17 @@ take_away(struct step *self)
 }
 
 static void
-leave(const struct step *self, enum restore_event_kind kind)
+leave(const struct step *self, enum plan_action action)
 {
-    step_emit(self, kind);
-    if (kind == RESTORE_CHANGED && self->listed && self->listed->is_awaited)
+    if (action == PLAN_DOUBTED)
+        step_emit(self, is_unknown(self) ? RESTORE_UNKNOWN : RESTORE_UNSEEN);
+    else if (action == PLAN_CHANGED)
+        step_emit(self, RESTORE_CHANGED);
+    else if (action == PLAN_NEWER)
+        step_emit(self, RESTORE_NEWER);
+    else
+        step_emit(self, action == PLAN_BLOCKED ? RESTORE_BLOCKED : RESTORE_IN_USE);
+    if (action == PLAN_CHANGED && self->listed && self->listed->is_awaited)
         step_emit(self, RESTORE_AWAITED);
 }
 
@@ -436,11 +443,6 @@ act_on_directory(struct step *self, enum plan_action action)
 void
 step_act(struct step *self, enum plan_action action)
 {
-    static const enum restore_event_kind events[] = { [PLAN_NEWER] = RESTORE_NEWER,
-        [PLAN_CHANGED] = RESTORE_CHANGED,
-        [PLAN_BLOCKED] = RESTORE_BLOCKED,
-        [PLAN_IN_USE] = RESTORE_IN_USE };
-
     if (self->restore->only_checks)
         check(self, action);
     else if (self->facts.then == PLAN_DIRECTORY && (action == PLAN_KEEP || plan_changes(action)))
@@ -451,10 +453,8 @@ step_act(struct step *self, enum plan_action action)
         write_file(self);
     else if (action == PLAN_KEEP)
         self->restore->target->keep(self);
-    else if (action == PLAN_DOUBTED)
-        leave(self, is_unknown(self) ? RESTORE_UNKNOWN : RESTORE_UNSEEN);
     else if (action != PLAN_IGNORE)
-        leave(self, events[action]);
+        leave(self, action);
     if (!plan_changes(action) && self->facts.then != PLAN_DIRECTORY &&
         (action != PLAN_IGNORE || !self->wanted))
         report_doubt(self, false);

@@ -5,6 +5,8 @@
  * step - the work on one path, and all else that the parts of a restore (restore.h) share.
  *
  *     restore.c      visits the paths of that time, and then those that came later
+ *     survey.c       looks at both trees first, and changes nothing
+ *     requests.c     lists them, and passes on the events
  *     time.c         chooses the time if the user has given none
  *     step.c         finds a path's version and the other facts for plan.h, and acts on the answer
  *     database.c     does that for the parts of a SQLite database together
@@ -60,6 +62,7 @@ struct restore {
     struct tasks *tasks;      /* while we visit the tree; otherwise NULL */
     bool asks_backups;
     bool only_checks; /* this pass looks for obstacles, and changes nothing */
+    bool is_large;    /* enough for a line that says how to go on */
     bool may_pass;    /* a failure may, if the command is repeated */
 
     struct text_set *seen;          /* the paths of that time, as far as we have come */
@@ -140,7 +143,7 @@ struct target {
 
 extern const struct target folder_target, primary_target;
 
-/* restore.c */
+/* requests.c */
 bool restore_is_within(const char *path, const char *top); /* or equal */
 bool restore_skips(const struct restore *, const char *path);
 void restore_emit(struct restore *, struct restore_event);
@@ -150,10 +153,16 @@ bool restore_check(struct restore *, struct knarr_result *);
 bool restore_list_earlier(struct restore *, struct earlier_listing *);
 /* Describe a path on the primary. False: it is not there. */
 bool restore_describe(struct restore *, const char *path, struct described *);
-/* If the file has the name of a log, note that the one beside it may be a database. */
-void restore_note_log(struct restore *, const char *path);
+/* Visit the backups' paths of the time. False: they do not reach it, or were not asked. */
+bool restore_list_backups(struct restore *, enum history_scope,
+    bool (*visit)(void *context, const struct earlier_entry *), void *context);
 /* Visit the primary's entries below the named path, parents first, without their details. */
 void restore_list_primary(struct restore *, target_visit *);
+
+/* survey.c */
+bool restore_survey(struct restore *); /* true: the restore is large */
+/* If the file has the name of a log, note that the one beside it may be a database. */
+void restore_note_log(struct restore *, const char *path);
 
 /* time.c */
 /* Set the time for a restore without one; it stays 0 if only the primary's files are wanted. */
@@ -213,6 +222,9 @@ const char *restore_below_top(const struct restore *, const char *path);
 bool restore_folder_is_empty(const struct restore *);
 /* Return true if a connected backup will keep this content of the path as a version. */
 bool step_stays_as_version(struct step *, const uint8_t hash[CONTENT_HASH_BYTES]);
+/* Delete what the earlier runs have set aside: in one directory, or in the named one and all above it. */
+void restore_give_up_in(struct restore *, const char *directory);
+void restore_give_up_above(struct restore *);
 /* Call this whenever we have created the entry, or changed its content, owner or mode. */
 void step_note_change(const struct step *);
 

@@ -133,7 +133,7 @@ def test_a_killed_and_repeated_restore_ends_like_the_model(site, seed, cases):
             write(top, trees[number])
         if is_watched:
             time = point(site)
-            for history, tree in zip(histories, trees):
+            for history, tree in zip(histories, trees, strict=True):
                 history.append((time, tree))
-    replaced = set().union(*(check_case(site, top, draw, history) for top, history in zip(tops, histories)))
+    replaced = set().union(*(check_case(site, top, draw, history) for top, history in zip(tops, histories, strict=True)))
     same(replaced - contents_below(source(site), site.path("b1")), set(), "contents are destroyed")
