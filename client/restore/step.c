@@ -490,7 +490,9 @@ step_needs_rescue(struct step *self)
         return false;
     for (size_t i = 0; i < sizeof hash && present->hash[0]; i++)
         (void) sscanf(present->hash + 2 * i, "%2" SCNx8, &hash[i]);
-    return !step_stays_as_version(self, hash);
+    return !step_stays_as_version(self, hash) &&
+        !(self->earlier &&
+            rollback_has_hash(&self->rollback, self->earlier, content_hash_view(hash)));
 }
 
 /*
@@ -532,7 +534,9 @@ reach_version(struct step *self)
     const bool needs_rescue = self->wanted && step_needs_rescue(self);
 
     if (needs_rescue && self->rollback.is_dry && self->facts.has_time) {
-        step_emit(self, self->facts.overwrites ? RESTORE_REPLACED : RESTORE_CHANGED);
+        self->restore->target->look(self);
+        self->facts.now = PLAN_FILE; /* as it would be after the rescue */
+        step_act(self, self->facts.overwrites ? PLAN_REPLACE : PLAN_CHANGED);
         return;
     }
     if (needs_rescue && !step_rescue(self))

@@ -91,7 +91,7 @@ def test_a_mistaken_chown_and_setfacl_are_undone(site):
     os.setxattr(source(site, "team/plan"), "user.later", b"x")
     site.in_sync()
     damaged, inode = all_metadata(source(site)), os.stat(source(site, "salaries")).st_ino
-    has(restore(site, *words), "has changed since then", "--overwrite")
+    has(restore(site, *words, code=1), "has changed since then", "--overwrite")
     listed = json.loads(site.knarr("restore", *words, "--overwrite", "--dry-run", "--json"))["files"]
     same(({file["result"] for file in listed}, all_metadata(source(site))), ({"owner", "replaced"}, damaged))
     previewed = restore(site, *words, "--overwrite", "--dry-run").splitlines()
