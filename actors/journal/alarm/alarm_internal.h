@@ -94,6 +94,8 @@ bool snapshot_is_large(const struct daily_snapshot *, uint64_t lost, uint64_t yo
 
 /* ledger.c; also alarm_add_loss() */
 void ledger_note_loss(struct journal *, struct alarm *, const struct catalog_loss *);
+void ledger_note_directory(struct journal *, struct alarm *, const struct catalog_row *,
+    uint64_t lost_ns);
 void ledger_note_held(struct journal *, struct alarm *, const uint8_t *hash);
 void ledger_note_back(struct journal *, struct alarm *, const struct catalog_loss *);
 bool ledger_is_undo(struct journal *, struct alarm *, const char *path, const uint8_t *hash);

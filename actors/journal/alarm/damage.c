@@ -52,6 +52,8 @@ note_departure(void *context, const struct catalog_row *row)
         op->to ? memory_print("%s%s", op->to, row->path + strlen(op->path)) : nullptr;
     const bool stays = moved && alarm_counts(self, moved);
 
+    if (row->kind == MKDIR && !op->to && keeps_ledger(walk) && alarm_counts(self, row->path))
+        ledger_note_directory(walk->journal, self, row, walk->at_ns);
     if (!row_is_file(row))
         return;
     if (alarm_counts(self, row->path) && !(stays && op->is_directory))

@@ -236,6 +236,16 @@ ledger_note_loss(struct journal *journal, struct alarm *self, const struct catal
         record(journal, self, loss, &damage);
 }
 
+/* No alarm waits for a directory, but a backup that was away may never learn its mode and its owner. */
+void
+ledger_note_directory(struct journal *journal, struct alarm *self, const struct catalog_row *row,
+    uint64_t lost_ns)
+{
+    catalog_loss_put(journal->catalog,
+        &(struct catalog_loss){ .row = *row, .lost_ns = lost_ns, .is_back = true });
+    self->state.unswept++;
+}
+
 static bool
 find_awaited(void *is_found, const struct catalog_loss *loss)
 {

@@ -139,13 +139,12 @@ def test_a_directory_that_was_renamed_unseen_comes_back_under_its_new_name(site,
         for guess, is_right in (content, 1), (b"other", 0):
             [entry] = past(site, TOP + "/Rome/" + name, at_ns, hash=hashlib.sha256(guess).digest())
             same((entry[HAS_HASH], entry[HAS_GAP]), (is_right, 0), name)
-    doubts = int(accident == "remove")  # nobody knows the modes of the removed directories
-    site.knarr("get", "-r", URI + "/Rome", site.path("out"), "--at", at, code=doubts)
+    site.knarr("get", "-r", URI + "/Rome", site.path("out"), "--at", at)
     assert files(site.path("out")) == IN_ROME
     for only in {"backup": "b1"}, {"is_consistent": 1}:
         assert not any(entry[HAS_HASH] for entry in past(site, TOP + "/Rome/a.jpg", at_ns, hash=hashlib.sha256(photo(1)).digest(), **only))
-    done = site.run("restore", site.path("source/Rome"), "--at", at, "--overwrite")
-    assert done.returncode <= doubts and files(site.path("source/Rome")) == IN_ROME, done.stderr
+    site.knarr("restore", site.path("source/Rome"), "--at", at, "--overwrite")
+    assert files(site.path("source/Rome")) == IN_ROME
 
 
 def test_a_lost_row_lasts_until_the_next_change(site):
@@ -170,6 +169,8 @@ def test_files_that_were_renamed_and_removed_unseen_are_listed_as_deleted(site):
     resume(site)
     read = {path.partition("/Rome/")[2]: site.run("cat", path, "--at", at).stdout for path, at in deleted(site, URI + "/Rome").items()}
     assert {name: read.get(name) for name in IN_ROME} == IN_ROME
+    site.knarr("restore", site.path("source/Rome"))
+    assert files(site.path("source/Rome")) == IN_ROME
 
 
 @pytest.mark.parametrize("encrypts", (False, True))
