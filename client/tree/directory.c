@@ -125,6 +125,19 @@ compare_children_first(const void *one, const void *other)
         ((const struct unfinished *) one)->below);
 }
 
+static void
+set_mtime(struct tree_file file, uint64_t mtime_ns)
+{
+    const int parent = local_open_parent(file);
+    struct timespec times[2];
+
+    if (parent < 0)
+        return;
+    utimensat(parent, *file.below ? local_name(file.below) : ".", local_times(mtime_ns, times),
+        AT_SYMLINK_NOFOLLOW);
+    close(parent);
+}
+
 /* Return 0 or an errno. A link stays as it is. */
 static int
 take_back_rights(struct tree_file file, mode_t rights)
@@ -157,7 +170,7 @@ directories_finish(struct directories *self, int top_fd, directory_failed *on_fa
         const mode_t rights = self->stay_open ? 0 : all[i].lent_rights;
 
         shared_sync_add_path(sync, file, &self->sync_error);
-        local_set_mtime(file, all[i].mtime_ns);
+        set_mtime(file, all[i].mtime_ns);
         const int error = rights ? take_back_rights(file, rights) : 0;
         if (error && on_failure)
             on_failure(context, file.below, error);

@@ -1,6 +1,5 @@
 #include "client/tree/local.h"
 
-#include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/path.h"
@@ -132,35 +131,6 @@ bool
 local_is_temporary(const char *name)
 {
     return view_begins(view_of(name), TEMPORARY_PREFIX);
-}
-
-bool
-local_set_mode(struct tree_file file, uint32_t mode)
-{
-    const int fd = nofollow_open(file.top_fd, file.below, O_PATH | O_NOFOLLOW);
-    struct stat found;
-    bool is_set;
-
-    if (fd < 0)
-        return false;
-    is_set = fstat(fd, &found) == 0 &&
-        (S_ISLNK(found.st_mode) || (found.st_mode & 0777) == mode ||
-            disk->chmod(fd, (found.st_mode & 07000) | mode) == 0);
-    close(fd);
-    return is_set;
-}
-
-void
-local_set_mtime(struct tree_file file, uint64_t mtime_ns)
-{
-    const int parent = local_open_parent(file);
-    struct timespec times[2];
-
-    if (parent < 0)
-        return;
-    utimensat(parent, *file.below ? local_name(file.below) : ".", local_times(mtime_ns, times),
-        AT_SYMLINK_NOFOLLOW);
-    close(parent);
 }
 
 void

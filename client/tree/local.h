@@ -56,12 +56,6 @@ int local_open_parent(struct tree_file);
 char *local_temporary_name(const char *suffix);
 bool local_is_temporary(const char *name);
 
-/*
- * Set the permission bits, and keep the other bits, such as set-group-id.  A link stays as it is.
- * False: see errno.
- */
-bool local_set_mode(struct tree_file, uint32_t mode);
-void local_set_mtime(struct tree_file, uint64_t mtime_ns);
 /* Give a new file the owner and the group of the entry that it will replace, if this user may. */
 void local_keep_owner(int fd, int directory, const char *replaced);
 /* The two steps of that. `replaced` may be NULL. False: the new entry stays ours. */
