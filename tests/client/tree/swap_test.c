@@ -9,6 +9,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
+#include <sys/mount.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -193,12 +195,28 @@ giving_up_deletes_one_time_and_follows_no_link(void)
     end();
 }
 
+static void
+giving_up_leaves_another_mount_alone(void)
+{
+    if (unshare(CLONE_NEWNS) != 0 ||
+        mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0) {
+        puts("left out: needs the right to mount");
+        return;
+    }
+    begin();
+    shell("mkdir -p keep " ASIDE "/m && touch keep/f " ASIDE "/f && mount --bind keep " ASIDE "/m");
+    check(swap_give_up(top_fd, ASIDE) == EXDEV);
+    shell("test -e keep/f && test ! -e " ASIDE "/f && umount " ASIDE "/m");
+    end();
+}
+
 static const struct test tests[] = {
     { "an old file is set aside unless it is safe", an_old_file_is_set_aside_unless_it_is_safe },
     { "an edit at the last moment is set aside", an_edit_at_the_last_moment_is_set_aside },
     { "a file with a writer stays", a_file_with_a_writer_stays },
     { "giving up deletes one time and follows no link",
         giving_up_deletes_one_time_and_follows_no_link },
+    { "giving up leaves another mount alone", giving_up_leaves_another_mount_alone },
 };
 
 TEST_MAIN(tests)
