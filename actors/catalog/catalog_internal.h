@@ -223,7 +223,7 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(ITEM_CLEAR, "DELETE FROM item")                                                      \
     STATEMENT(LOSS_PUT,                                                                            \
         "INSERT OR REPLACE INTO loss"                                                              \
-        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16)")         \
+        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)")    \
     STATEMENT(LOSS_DELETE, "DELETE FROM loss WHERE path = ?1 AND seq = ?2")                        \
     STATEMENT(LOSS_DROP, "DELETE FROM loss WHERE path > ?1 AND path < ?2 AND lost_ns < ?3")        \
     STATEMENT(LOSS_GET, "SELECT * FROM loss WHERE path = ?1 AND seq = ?2")                         \

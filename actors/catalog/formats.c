@@ -55,7 +55,7 @@ static constexpr char placeholder_column[] =
 static constexpr char loss_table[] =
     "CREATE TABLE loss (path BLOB, seq INTEGER, changed_ns, row_kind, size, mtime_ns, mode, hash,"
     " attributes, is_placeholder, content, lost_ns, kind, is_young, is_back, undo_ns,"
-    " PRIMARY KEY (path, seq)) WITHOUT ROWID;"
+    " is_refilled, PRIMARY KEY (path, seq)) WITHOUT ROWID;"
     "CREATE INDEX loss_content ON loss (content, kind) WHERE NOT is_back;";
 
 static const char *const catalog_migrations[] = { first_catalog, placeholder_column, loss_table };

@@ -22,6 +22,7 @@ enum {
     IS_YOUNG,
     IS_BACK,
     UNDO,
+    IS_REFILLED,
 };
 
 static uint64_t
@@ -72,6 +73,7 @@ catalog_loss_put(struct catalog *self, const struct catalog_loss *loss)
     catalog_bind_number(statement, 1 + IS_YOUNG, loss->is_young);
     catalog_bind_number(statement, 1 + IS_BACK, loss->is_back);
     catalog_bind_number(statement, 1 + UNDO, loss->undo_ns);
+    catalog_bind_number(statement, 1 + IS_REFILLED, loss->is_refilled);
     catalog_run_or_break(self, statement);
 }
 
@@ -123,6 +125,7 @@ read_loss(const struct catalog *self, sqlite3_stmt *statement, const char *path,
         .is_young = catalog_column_number(statement, IS_YOUNG),
         .is_back = catalog_column_number(statement, IS_BACK),
         .undo_ns = catalog_column_number(statement, UNDO),
+        .is_refilled = catalog_column_number(statement, IS_REFILLED),
     };
 
     catalog_decrypt(self, catalog_column_bytes(statement, HASH), &hash);

@@ -33,6 +33,7 @@ struct catalog_loss {
     bool is_young;    /* the folder's daily snapshot lacks the content */
     bool is_back;     /* the folder has held the content again */
     uint64_t undo_ns; /* the time of the alarm's undo that it belongs to; or 0 */
+    bool is_refilled; /* from a backup, which may have missed a change before `lost_ns` */
 };
 
 static inline bool

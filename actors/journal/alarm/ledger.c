@@ -260,7 +260,8 @@ alarm_add_loss(struct journal *journal, struct alarm *self, const struct catalog
     const struct catalog_loss loss = { .row = version->row,
         .lost_ns = version->lost_ns,
         .kind = version->kind,
-        .is_young = true };
+        .is_young = true,
+        .is_refilled = true };
     const bool is_earlier = !is_lost_since(&loss, state->undo_ns) && loss.kind == LOSS_REMOVED;
     const uint64_t undo_ns = is_earlier ? state->since_ns : state->undo_ns;
     bool is_awaited = false;

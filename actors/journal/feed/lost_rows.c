@@ -44,11 +44,22 @@ append_loss(const struct catalog_loss *loss, bool is_version, struct bytes *body
         body);
 }
 
+/*
+ * A refilled loss tells the verifier nothing that the backups do not, and must not vouch for them:
+ *
+ *     1. A file is edited and then removed while the backup is away. It learns only of the removal.
+ *     2. After a recovery, the ledger says that the old version lasted until that removal.
+ *     3. The undo brings the old version back, and no longer says that there may have been a newer one.
+ *
+ * Test: a_refilled_ledger_hides_no_missed_edit, in alarm_recovery_story.py.
+ */
 static bool
 is_asked_for(const struct history_query *query, const struct catalog_loss *loss)
 {
     const uint64_t since_ns = loss->row.changed_ns;
 
+    if (loss->is_refilled)
+        return false;
     if (query->rows == ROWS_AT_TIME)
         return since_ns <= query->at_ns && query->at_ns < loss->lost_ns;
     return since_ns <= query->until_ns || strcmp(loss->row.path, query->after) != 0;

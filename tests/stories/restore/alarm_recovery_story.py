@@ -12,7 +12,7 @@ from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, h
 from support.disks import Mounted, use_up
 from support.new_machine import burn, configure, copy_key, joined_worker, recover
 from support.trees import make
-from support.versions import moment
+from support.versions import moment, now
 
 URI = "viking://resources/photos"
 RECORD = ".knarr-manifest/watched-folders"
@@ -107,6 +107,24 @@ def test_the_undo_into_a_new_folder_leaves_nothing_to_accept(site, how, encrypts
     ends_with(site, ALL)
     assert "locked" not in site.knarr("ls", "-r", URI)
     assert restores(reinstall(site)) == [["restore", site.path("photos")]]
+
+
+def test_a_refilled_ledger_hides_no_missed_edit(site):
+    watch(site)
+    site.knarr("backup", "pause", "a")
+    make(site, {"0/0.jpg": b"retouched"}, "photos")
+    health.poll(site, lambda: site.run("cat", URI + "/0/0.jpg").stdout == b"retouched", "the edit")
+    edited = now()
+    rename(site)
+    health.poll(site, lambda: has_alarm(site), "the alarm")
+    site.knarr("backup", "resume", "a")
+    site.in_sync()
+    reinstall(site)
+    site.start()
+    await_ledger(site)
+    done = site.run("restore", site.path("photos"), "--at", edited)
+    assert done.returncode == 1 and done.stderr.count(b"may have had") == 1
+    has(done.stderr.decode(), "0/0.jpg may have had a version")
 
 
 def test_later_work_comes_back_before_the_undo_which_leaves_other_directories_alone(site):
