@@ -147,7 +147,7 @@ def restore_in_place(life, mark):
 
 
 def restore_folder(life, mark, top, *flags):
-    """Newer files stay, and so does a file that has only grown. Until the restore is complete, what it has created in `top` is closed."""
+    """Newer files stay. Until the restore is complete, what it has created in `top` is closed."""
     def check_closed():
         for path, entry in folder.metadata(life.real).items():
             if os.path.dirname(path) == top and path not in before and entry.mode & 0o077:
@@ -157,9 +157,8 @@ def restore_folder(life, mark, top, *flags):
     answer = user.complete(life, "restore", folder.local(life, top), "--at", mark.time, *flags, meanwhile=check_closed)
     folder.settle(life)
     found, expected = life.model.files, Files({path: mark.model.files[path] for path in mark.model.files.within(top)})
-    grown = {path for path, content in expected.items() if found.get(path, b"").startswith(content) and found.get(path, content) != content}
     differences = {**owners.differences(stored_metadata(life, mark), folder.metadata(life.real)), **expected.differences(found)}
-    differences = {path: how for path, how in differences.items() if is_within(path, top) and how != "extra" and path not in grown}
+    differences = {path: how for path, how in differences.items() if is_within(path, top) and how != "extra"}
     is_right_or_says_so(life, mark, (answer.code, answer.text.replace(life.real.site.directory, ROOT)), found, differences)
 
 

@@ -1,12 +1,14 @@
 """rescue - follow the advice after an accident in the watched folder (day.py), and judge the result by the folder's bytes.
 
-    the lost files are back    each as it was just before the accident, with its metadata. If no backup had caught up with a file, the
-                               command says so, and gives the content that a backup has. Only then may the user have to give files up
+    the lost files are back    each as it was just before the accident, with its metadata. If a backup has its content only under an
+                               earlier name, any name will do. If no backup has it, the command says so, and gives what a backup has
     earlier work stays         a file that the accident has spared is as before, and no deleted file returns
-    later work stays           unless the command has --overwrite, and names the file. Logs and new files always stay
+    later work stays           unless the command has --overwrite, and names the file. New files always stay
     no content is gone         whatever the folder held before the undo is still there, set aside, or a version on a backup
+    the alarm ends             by itself, if the backups had all lost contents. The user accepts only her own changes
 
-knarr cannot tell a slow attack from the day's work. So any earlier time of that day will do, and all work counts as later work.
+knarr cannot tell a slow attack from the day's work. So any content that a file has had that day will do, all work counts as later work,
+and a file that came that day and was then removed counts as a temporary one.
 """
 
 import os
@@ -20,15 +22,19 @@ import owners
 import past
 import user
 from checks import BUSY_STATES
-from day import ARCHIVE, HOME, LOGS
+from day import ARCHIVE, HOME, LOCKED
 from installation import files_below, poll
 from model import ROOT, is_within
 from support import TIMEOUT_SECONDS, content_of
 from support.folders import whole_list
 
 ALARMS = {"folder_lost_files", "folder_differs"}
-ROUNDS_MAX = 3
+ROUNDS_MAX = 4
 TEMPORARY = re.compile(r"/\.[^/]+\.[0-9a-f]{8}$")
+
+
+def time_of(words):
+    return words[words.index("--at") + 1] if "--at" in words else ""
 
 
 class Rescue:
@@ -37,12 +43,13 @@ class Rescue:
         self.caught_up = 0  # the last pause at which a backup had caught up
         self.states = []  # the files at each pause to which the undo may go back
         self.before = {}  # the last of these
+        self.history = {}  # as in Day, just before the accident
         self.metadata = {}  # of the folder, just before the accident
         self.victims = set()
         self.damaged, self.damaged_at = {}, None  # the files just before the undo
         self.outputs = []  # of the commands
         self.may_overwrite = False
-        self.old_undo = None  # of an alarm that the user has not answered
+        self.old_time = None  # in the undo of an alarm that the user has not answered
 
     # ---- before the undo -------------------------------------------------------------------
 
@@ -52,6 +59,7 @@ class Rescue:
             self.caught_up = len(self.day.states) - 1
         self.states = self.day.states[0 if self.twist == "slow" else self.caught_up:]
         self.before, self.metadata = self.states[-1], folder.metadata(self.real)
+        self.history = {path: set(contents) for path, contents in self.day.history.items()}
 
     def any_alarm(self):
         """Returns the advice for the folder's problem, or None."""
@@ -60,14 +68,14 @@ class Rescue:
     def alarm(self):
         """The same, but None if only the unanswered alarm is left."""
         advice = self.any_alarm()
-        return advice if advice and advice[0].words != self.old_undo else None
+        return advice if advice and time_of(advice[0].words) != self.old_time else None
 
     def clear_out(self):
         """The user deletes her archive on purpose, and does not look at the status."""
         folder.await_watcher(self.life)
         shutil.rmtree(self.day.local(ARCHIVE))
         self.day.settle()
-        self.old_undo = poll(self.alarm, "the alarm")[0].words
+        self.old_time = time_of(poll(self.alarm, "the alarm")[0].words)
         self.day.pause()
 
     def expect_no_alarm(self):
@@ -136,14 +144,30 @@ class Rescue:
         poll(lambda: self.real.run(*words, "--yes")[0] == 0, "the watcher confirms the acceptance")
 
     def give_up_lost_files(self):
-        """Without a second copy, a large file is gone if it had reached no backup. check_victim() judges which files these are."""
+        """Without a second copy, a large file is gone if it had reached no backup. fault_of() judges which files these are."""
         advice = re.search("Otherwise give it up: knarr (.*)", self.outputs[-1])
         if advice and not self.life.keeps_copy:
             self.accept(user.words_of(advice[1]))
             self.life.removed += len(self.victims)
 
-    def follow_advice(self):
-        """The user repeats a command that was interrupted, or that lacked the backups. Then she asks the status again."""
+    def start_over(self, reinstall):
+        """The backups have the attack when the user wipes the machine. She then runs what the recovery prints."""
+        healing.end_outages(self.life)
+        poll(self.alarm, "the alarm")
+        self.real.site.in_sync()
+        self.damaged, self.damaged_at = self.day.files(), self.real.now()
+        for words in reinstall().advice:
+            if words[0] == "restore":
+                self.run(words)
+            else:
+                user.follow(self.life, *words)
+        if not self.outputs:
+            self.life.fail("advice does not help", "the recovery prints no restore")
+        self.life.removed += len(self.victims)  # the attacker's files may come back, too, and then count
+        self.life.meet_troubles()
+
+    def undo(self):
+        """The user repeats a command that was interrupted, or that lacked the backups."""
         words = self.reach_undo()
         self.damaged, self.damaged_at = self.day.files(), self.real.now()
         if self.twist.endswith("killed"):
@@ -154,27 +178,54 @@ class Rescue:
             healing.end_outages(self.life)
             poll(lambda: "down" not in self.real.states().values(), "the backups are back")
             self.run(words)
-        healing.end_outages(self.life)
-        for _ in range(ROUNDS_MAX):
-            self.give_up_lost_files()
+
+    def lacks_attackers_files(self):
+        """After a reinstallation, the watcher may keep these on the server, and the status then advises to restore them, too."""
+        def is_held():
+            return any(problem["code"] in ALARMS for problem in user.problems(self.life))
+
+        if self.twist != "reinstalled":
+            return False
+        folder.await_watcher(self.life)
+        poll(lambda: folder.has_arrived(self.life) or is_held(), "the watcher compares the new folder")
+        return not folder.has_arrived(self.life)
+
+    def restores(self):
+        """Returns the commands that the status prints for what is left, except for the files that she has cleared out."""
+        self.give_up_lost_files()
+        if not self.lacks_attackers_files():
             self.day.settle()
             self.real.site.in_sync()
-            advice = self.alarm()
-            if not advice and self.old_undo:
-                self.accept(self.any_alarm()[-1].words)
-                self.life.removed += len(self.victims)
-            if not advice:
-                return
-            self.run(advice[0].words)
-        needs_a_time = self.twist == "slow" and "Restore your own with a later time" in self.outputs[-1]
-        if all(map(self.is_backed_up, self.victims)) and not needs_a_time:
+        return [advice.words for advice in self.any_alarm() or () if advice.words[0] == "restore" and time_of(advice.words) != self.old_time]
+
+    def answer_alarm(self):
+        """The user runs each new command of the status, and then accepts the rest: her own changes, and what no backup has.
+        After a slow attack, the list includes her edits, so she stops as soon as the attacked files are back."""
+        healing.end_outages(self.life)
+        tried = set()
+        for _ in range(ROUNDS_MAX):
+            restores = [words for words in self.restores() if words not in tried]
+            if not restores or (self.twist == "slow" and not self.faults(self.day.files())):
+                break
+            tried.update(restores)
+            for words in restores:
+                self.run(words)
+        if self.restores() and self.twist != "slow" and all(map(self.is_backed_up, self.victims)):
             self.life.fail("the alarm outlasts its undo", self.real.run("status", "--check")[1])
-        self.accept(advice[-1].words)
-        self.life.removed += len(self.victims)  # the attacker's files now count, so their removal may raise an alarm
+        if advice := self.any_alarm():
+            self.accept(advice[-1].words)
+            self.life.removed += len(self.victims)  # the attacker's files now count, so their removal may raise an alarm
 
     # ---- the judgement ---------------------------------------------------------------------
 
     def is_backed_up(self, path):
+        """Has a backup got the file's last content, under any name? Only the catalog knows the names that a backup has missed."""
+        if self.twist == "reinstalled":
+            return self.is_unchanged(path)
+        return self.before.get(path) in self.day.states[self.caught_up].values()
+
+    def is_unchanged(self, path):
+        """Was the path the same when a backup last caught up?"""
         return self.day.states[self.caught_up].get(path) == self.before.get(path)
 
     def has_said(self, text):
@@ -182,29 +233,41 @@ class Rescue:
 
     def is_doubted(self, path):
         is_announced = self.has_said(path + " may have had") or self.has_said(path + " is not restored") or past.UNCOVERED.search(self.outputs[-1])
-        return is_announced and not self.is_backed_up(path)
+        return is_announced and not self.is_unchanged(path)
 
-    def check_victim(self, path, found):
-        if found == self.before[path] or self.before[path] == b"":  # a file that an earlier accident has emptied can only grow
-            return
-        if self.twist != "slow" and not self.is_doubted(path):
-            self.life.fail("a lost file is not back", path)
-        if path in self.states[0] and found not in [files[path] for files in self.states if path in files]:
-            self.life.fail("not even an earlier version is back", path)
+    def fault_of(self, path, content, back):
+        """Judges the present content of a victim. A file that an earlier accident has emptied can only grow."""
+        before, history = self.before[path], self.history[path]
+        if content == before or before == b"":
+            return None
+        if self.twist == "slow":
+            looks_temporary = path in self.day.removed and history.isdisjoint(self.states[0].values())
+            is_lost = not looks_temporary and history & set(self.day.states[self.caught_up].values()) and not history & back
+            return "not even an earlier version is back" if is_lost else None
+        if self.is_backed_up(path):
+            return "a lost file is not back" if self.is_unchanged(path) or before not in back else None
+        if not self.is_doubted(path):
+            return "a lost file is not named"
+        return "not even an earlier version is back" if path in self.states[0] and content not in history else None
+
+    def faults(self, found):
+        """Returns the kind of fault and the path for each victim that should be back, and is not."""
+        back = {content for path, content in found.items() if not path.endswith(LOCKED)}
+        return [(fault, path) for path in sorted(self.victims) if (fault := self.fault_of(path, found.get(path), back))]
 
     def check_work(self, path, found):
         before, damaged = self.before.get(path), self.damaged.get(path)
-        if found == damaged:
+        if found == damaged or (self.twist == "reinstalled" and found == before):
             return
         if damaged == before and self.twist != "slow" and not (before is None and self.is_doubted(path)):
             self.life.fail("earlier work is taken back", path)
         is_named = self.has_said(path + "; what it held") or self.twist == "restore_killed"  # perhaps just before that line
-        must_stay = before is None or is_within(path, LOGS) or not self.may_overwrite
+        must_stay = (before is None and self.twist != "slow") or not self.may_overwrite
         if damaged is not None and (must_stay or not is_named):
             self.life.fail("later work is taken back", path)
 
     def check_metadata(self, found):
-        back = [path for path in self.victims if found.get(path) == self.before[path] != b"" and self.is_backed_up(path)]
+        back = [path for path in self.victims if found.get(path) == self.before[path] != b"" and self.is_unchanged(path)]
         for path, difference in owners.differences(self.metadata, folder.metadata(self.real)).items():
             if any(is_within(file, path) for file in back):
                 self.life.fail("metadata is not back", "%s is %s" % (path, difference))
@@ -219,8 +282,10 @@ class Rescue:
 
     def check(self):
         found = self.day.files()
-        for path in sorted({*self.before, *self.damaged, *found}):
-            (self.check_victim if path in self.victims else self.check_work)(path, found.get(path))
+        for fault in self.faults(found):
+            self.life.fail(*fault)
+        for path in sorted({*self.before, *self.damaged, *found} - self.victims):
+            self.check_work(path, found.get(path))
         self.check_metadata(found)
         kept = {b"", *self.versions(), *(content_of(os.path.join(parent, name))
                                          for parent, _, names in os.walk(folder.local(self.life)) for name in names)}

@@ -6,7 +6,7 @@ The script depends only on the seed and on the table of steps, never on the answ
 import os
 import random
 
-from day import ACCIDENTS
+from day import ATTACKS
 from model import MIB, RULES, Files
 from owners import MISTAKES
 from table import IMAGE_THEMES, STEPS
@@ -94,6 +94,11 @@ REGRESSIONS = {
         "begin a plain images; write 1.txt 0; fill a 50; write 2.txt 1000000; recover_torn 1.txt 2.txt; free a; append 2.txt 10",
     "a second recovery names the missing files until all backups are compared":
         "begin ab plain images; fill a 50; fill b 50; write 2.txt 1000000; check; recover all lagging; pause b; free a; check",
+    "the undo brings back the victims from before the ransom notes": "begin a plain; bad_day overwrite+notes old connected calm 1",
+    "the undo brings back the files that an attack has not renamed yet":
+        "begin a plain; bad_day lock_then_rename+interrupted old connected calm 1",
+    "the undo finds an album that was renamed while the backup was away": "begin a plain; bad_day remove_tree old away calm 1",
+    "an alarm outlives a reinstallation": "begin a encrypted; bad_day overwrite old connected reinstalled 1",
     "a comparison meets the damaged copy of a removed file":
         "begin ab plain; write 1.txt 70000; damage b 1.txt flip; pause b; exclude b mail; remove 1.txt; exclude b work; mark",
 }
@@ -150,10 +155,11 @@ def draw_values(chance, backups, files, saved):
         "style": chance.choice(STYLES),
         "number": chance.randrange(10),
         "server": chance.choice(["running", "killed"]),
-        "accident": chance.choice(list(ACCIDENTS)),
+        "accident": chance.choice(ATTACKS),
         "first": chance.choice(["old", "young"]),
         "outage": chance.choice(["connected", "connected", "one_away", "paused", "behind", "away"]),
-        "twist": chance.choice(["calm", "calm", "slow", "restore_killed", "server_killed", "unwatched", "unanswered", "unanswered"]),
+        "twist": chance.choice(["calm", "calm", "slow", "restore_killed", "server_killed", "unwatched", "unanswered", "unanswered",
+                                "reinstalled", "reinstalled"]),
         "change": chance.choice(["write", "append", "remove"]),
         "trouble": chance.choice(["cut_power", "cut_power racing", "kill_server", "kill_worker", "write %s 300" % file]),
         "kill_at": chance.choice(["never", chance.randint(1, RECOVERY_STEPS), chance.randint(1, RECOVERY_STEPS)]),

@@ -382,10 +382,32 @@ def begin_outage(life, backups):
         (detach if "away" in backups else pause)(life, name)
 
 
+def reinstall(life):
+    """The user wipes the machine, and has only her key and the backups. Without a local disk among these, she has ov.conf, too.
+    Returns the answer of the recovery."""
+    real, words = life.real, []
+    disks = [name for name in sorted(life.model.backups) if real.is_local(name) and not real.disk(name).startswith(real.workspace.path)]
+    real.stop()
+    erase(life, "all")
+    shutil.rmtree(folder.local(life))
+    if disks and not life.has_done("new_key"):  # that step leaves plain files allowed, so the settings are unverified
+        words = "--location", real.disk(disks[0]), "--key", shutil.copy(real.site.path("keys/root"), real.site.path("stick"))
+        os.unlink(real.site.conf)
+        shutil.rmtree(real.site.path("keys"))
+    life.done.append(("recover", "all", "settled"))
+    life.is_reconfigured = True
+    answer = user.ask(life, "recover", *words)
+    real.start()
+    return answer
+
+
 def bad_day(life, accident, first, backups, twist, seed):
     """An ordinary day with an outage from noon on, an accident, perhaps more work, and the undo that the status prints.
     The accident may be "slow" or "unwatched", and the undo may meet "restore_killed" or "server_killed".
-    Or the day begins with an "unanswered" alarm."""
+    Or the day begins with an "unanswered" alarm, or the machine is "reinstalled" before the undo."""
+    if twist == "reinstalled":
+        require(not life.model.excluded_everywhere())
+        heal_and_apply_config(life)
     today = begin_day(life, seed, has_archive=twist == "unanswered")
     rescue = Rescue(today, twist)
     if twist == "unanswered":
@@ -393,6 +415,8 @@ def bad_day(life, accident, first, backups, twist, seed):
     today.work(today.chance.randint(1, 3))
     rescue.note_backups()
     begin_outage(life, backups)
+    if life.has_outage():
+        today.work(1, day.rename_album)
     today.work(today.chance.randint(1, 3))
     rescue.note_backups()
     rescue.expect_no_alarm()
@@ -405,10 +429,14 @@ def bad_day(life, accident, first, backups, twist, seed):
         life.real.start()
     else:
         today.pause()
-        today.work(today.chance.randint(0, 2))
+        today.work(0 if twist == "reinstalled" else today.chance.randint(0, 2))
     if backups == "behind":
         healing.end_outages(life)
-    rescue.follow_advice()
+    if twist == "reinstalled":
+        rescue.start_over(lambda: reinstall(life))
+    else:
+        rescue.undo()
+    rescue.answer_alarm()
     rescue.check()
     day.clean_up(today)
     heal(life)
