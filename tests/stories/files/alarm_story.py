@@ -17,7 +17,7 @@ from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, u
 from support.buckets import primary_in_bucket
 from support.cluster import in_cluster, with_worker
 from support.encryption import configure as encrypt
-from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, start_watcher, stopped, watching, whole_list
+from support.folders import await_finding, await_ok, check, folder, keeping, remove, rename, start_watcher, stopped, watching
 from support.health import ends_ok, expect, problems, verdict
 from support.redirects import extensions, rule
 from support.trees import URI, make, serve

@@ -524,7 +524,7 @@ def test_the_printed_command_undoes_a_loss_and_the_alarm_ends(site):
     site.in_sync()
     with stopped(site):
         make(site, {name: b"scrambled" for name in MANY if name.startswith("d1/")}, top)
-    await_finding(site, "20 files were removed or replaced")
+    await_finding(site, "21 files were removed or replaced")
     site.in_sync()
     with stopped(site):
         site.knarr("key", "rotate", "--key-only")
@@ -534,7 +534,7 @@ def test_the_printed_command_undoes_a_loss_and_the_alarm_ends(site):
 
 
 @pytest.mark.slow
-def test_the_count_of_lost_files_is_exact_across_restarts_and_two_edits_need_no_undoing(site):
+def test_the_count_of_lost_files_is_exact_across_restarts_and_a_content_is_back_under_any_name(site):
     """The snapshot needs several slices of a scan and several parts in the catalog, and a rename overtakes the scan."""
     files = {"%s/%d" % (name, number): b"%s %d" % (name.encode(), number) for name in "abcd" for number in range(400)}
     watching(site, {**files, "twin": files["a/0"]})
@@ -545,8 +545,10 @@ def test_the_count_of_lost_files_is_exact_across_restarts_and_two_edits_need_no_
     is_exact(site)  # 400 of 1,601 files
     with stopped(site):
         remove(site, "twin")
-    await_finding(site, "402 files were removed or replaced in 'a' and 'b'")
+    await_finding(site, "402 files were removed or replaced in 'a', 'b' and its top directory")
     make(site, {"again/" + name: files[name] for name in files if name.startswith("a/")})
+    await_finding(site, "2 files are not back yet")
+    make(site, {"again/" + name: files[name] for name in ("b/0", "b/1")})
     is_exact(site)
 
 

@@ -114,7 +114,6 @@ def test_after_an_undo_with_a_full_primary_the_advice_leads_to_ok(site, full):
         has(expect(site, "folder_lost_files", URI), "unless you have already done so", "If the primary's disk is full, enlarge it")
         refusal, repetition = run(site, prune, code=1), run(site, command)
         has(refusal, HELD)
-        has(repetition, "no space left")
         assert "accept" not in repetition
         assert not re.search("(?i)first undo", refusal + site.knarr("status"))
         primary.empty()

@@ -229,7 +229,7 @@ def test_a_watched_folder_has_no_buttons_that_the_server_refuses_and_shows_its_a
         lists(tab, "in")
         assert buttons() == ["Show deleted", "New folder", "Upload"]
         shows(tab, "#watched-rows .bad", "alarm")
-        shows(tab, "[data-code=folder_lost_files] code", "knarr restore '%s' --at" % photos)
+        shows(tab, "[data-code=folder_lost_files] code", "knarr restore '%s/Rome' --at" % photos)
         click(tab, "#deleted")
         tab.execute_script("location.hash = 'viking://resources/in/photos'")
         lists(tab, "Rome", "a")
