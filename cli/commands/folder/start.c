@@ -95,12 +95,27 @@ may_start(const struct conf *conf, const struct folder *folder, enum way way)
                           : way == BY_SERVER && access(conf->file, W_OK) == 0;
 }
 
-/* A watcher that has reported since the recovery has been started by somebody, and may only be asleep. */
+/* Give the watcher a moment, so that the next command sees its result. The status has any trouble. */
+static void
+await_comparison(struct knarr *knarr, const char *uri)
+{
+    constexpr uint64_t WAIT_MS = 10'000;
+    struct report ignored;
+
+    watch_await_watcher(knarr, uri);
+    call_capture_errors(&ignored);
+    watch_flush(knarr, uri, WAIT_MS);
+    call_capture_errors(nullptr);
+}
+
+/*
+ * A watcher that has reported since the recovery may only be asleep. A unit proves nothing, because a
+ * restore of /etc brings its files back without starting it.
+ */
 static bool
 lacks_watcher(const struct folder *folder)
 {
-    return folder->state.is_external && folder->state.machine == 0 &&
-        !unit_exists(folder->directory);
+    return folder->state.is_external && folder->state.machine == 0;
 }
 
 bool
@@ -120,7 +135,7 @@ folder_start_watcher(struct call *call, const struct folder *folder)
     }
     if (!(way == BY_UNIT ? enable_unit(folder->directory) : hand_to_server(folder->directory)))
         return false;
-    watch_await_watcher(call->knarr, folder->uri);
+    await_comparison(call->knarr, folder->uri);
     text_line(remarks(), "%s is watched again", folder->directory);
     return true;
 }

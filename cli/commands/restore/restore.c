@@ -406,7 +406,7 @@ restore(struct restore_command *self, struct period period)
         restore_run(&self->options, &self->result);
     else
         restore_all(self);
-    if (follows_recovery(self)) {
+    if (folder && follows_recovery(self)) {
         restore_result_fini(&self->result);
         self->result.hints = (struct restore_hints){};
         self->lacks_nothing = restore_has_found_nothing(&self->result) && self->has_begun &&
