@@ -126,7 +126,7 @@ def test_a_recovery_without_the_settings_says_that_no_folder_is_watched(site, so
     add, restore = (command.split() + [site.path("letters")] for command in re.findall(r"knarr (.*) DIR\n", said))
     site.knarr(*add)
     site.run("wait")
-    site.knarr(*restore, code=int(not is_folder_lost))
+    site.knarr(*restore)
     assert content_of(site.path("letters/1")) == b"one"
     replace(site.path("letters/2"), "two")
     until(lambda: site.run("cat", "letters/2").stdout == b"two", "the folder is watched")
