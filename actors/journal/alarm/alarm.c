@@ -12,7 +12,7 @@
 
 constexpr uint64_t SETTLE_MS = 60000; /* a busy watcher may still send the files that seem lost */
 constexpr uint64_t AFTERMATH_NS = UINT64_C(10'000'000'000);
-constexpr uint64_t QUICK_PLAN_MS = 200;
+constexpr uint64_t QUICK_PLAN_MS = 50;
 constexpr uint64_t PLANNING_PART = 20; /* of the time may go into slower plans */
 
 struct alarm *
@@ -274,20 +274,22 @@ alarm_undo(const struct alarm *self)
         .overwrites = state->overwrites };
 }
 
-/* The status asks often, and a plan reads the whole ledger. */
+/* The status asks often, and a plan reads the whole ledger. So a slow plan waits for much progress. */
 const struct loss_plan *
 alarm_plan(struct journal *journal, struct alarm *self)
 {
-    const uint64_t began_ms = clock_ms();
+    const struct undo undo = alarm_undo(self);
 
     if (self->state.lacks_ledger) {
-        const struct undo undo = alarm_undo(self);
-
         loss_plan_of_times(&self->plan, undo.at_ns, undo.overwrites, undo.earlier_ns);
-    } else if (!self->is_plan_current && began_ms >= self->replan_ms) {
+    } else if (!self->is_plan_current &&
+        (clock_ms() >= self->replan_ms || 2 * self->awaited <= self->plan.awaited)) {
+        const uint64_t began_ns = clock_thread_ns();
+
         alarm_make_plan(journal, self);
-        if (clock_ms() > began_ms + QUICK_PLAN_MS)
-            self->replan_ms = began_ms + (PLANNING_PART * (clock_ms() - began_ms));
+        const uint64_t cost_ms = (clock_thread_ns() - began_ns) / 1000000;
+
+        self->replan_ms = cost_ms > QUICK_PLAN_MS ? clock_ms() + (PLANNING_PART * cost_ms) : 0;
     }
     return &self->plan;
 }
