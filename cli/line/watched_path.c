@@ -228,6 +228,32 @@ is_known(struct knarr *knarr, const char *uri)
     return is_found;
 }
 
+/*
+ * A link may have taken the place of a directory. For an earlier time, the user then means the paths that
+ * the backups have under the typed name, and not the link's present target.
+ * Test: a_link_that_came_later_does_not_lead_the_restore_elsewhere, in restore_folder_story.py.
+ */
+static char *
+prefer_typed_name(struct call *call, const char *word, char *take_copy)
+{
+    const size_t found = folders.found;
+    char path[PATH_BYTES_MAX + 1], *typed = uri_in_folder(absolute_path(word));
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    bool is_found = false;
+    struct earlier_listing listing = { { .at_ns = clock_wall_ns() }, path,
+        word[strlen(word) - 1] == '/' ? SCOPE_CHILDREN : SCOPE_PATH, note_found,
+        .context = &is_found, .rows = ROWS_LAST };
+
+    call_path_or_empty(typed, path);
+    if (*path && strcmp(typed, take_copy) != 0 && call_has_server() && call_connect(call))
+        earlier_list(call->knarr, &listing, &result);
+    knarr_result_clear(&result);
+    if (!is_found)
+        folders.found = found;
+    free(is_found ? take_copy : typed);
+    return is_found ? typed : take_copy;
+}
+
 /* Return true if a plain relative word means the copy. Say so if it could mean either. */
 static bool
 means_copy(struct call *call, const char *word, const char *short_uri, const char *copy)
@@ -326,6 +352,8 @@ watched_path_uri(struct call *call, const char *word, enum path_use use)
         return NULL;
     }
     copy = find_copy(word);
+    if (copy && options.at)
+        copy = prefer_typed_name(call, word, copy);
     if (copy && (!is_plain(word) || means_copy(call, word, uri, copy))) {
         free(uri);
         return use_copy(word, copy, use);

@@ -22,6 +22,7 @@ static const char header[] = "SQLite format 3"; /* with its NUL */
 struct database {
     struct step *parts[PARTS];
     enum plan_action actions[PARTS];
+    bool has_changed;
 };
 
 char *
@@ -181,7 +182,8 @@ choose_point(struct database *self)
         struct report why;
 
         report_set(&why, REFUSED, CAUSE_NOT_FOUND,
-            "no recovery point up to that time has this database, and its log may not fit it");
+            "no recovery point up to that time has this database, and its log may not fit it. "
+            "Choose a later time");
         result_report(&main->result, REFUSED, &why);
         return;
     }
@@ -265,18 +267,51 @@ is_written(const struct database *self, enum part part)
 }
 
 static void
+fetch(struct database *self)
+{
+    for (enum part part = 0; part < PARTS && !has_failed(self); part++)
+        if (is_written(self, part))
+            step_fetch(self->parts[part]);
+}
+
+/* Remove the old parts if the user has given them up, and the new ones are sure to come. */
+static bool
+make_room(struct database *self)
+{
+    bool is_needed = false;
+
+    for (enum part part = 0; part < PARTS; part++)
+        is_needed |= step_lacks_room(self->parts[part]);
+    for (enum part part = 0; part < PARTS && is_needed; part++)
+        is_needed = !is_written(self, part) || step_can_read(self->parts[part]);
+    for (enum part part = PARTS; part-- > 0 && is_needed;) {
+        if (!plan_changes(self->actions[part]) || self->parts[part]->facts.now != PLAN_FILE)
+            continue;
+        is_needed = step_vacate(self->parts[part]);
+        self->has_changed |= is_needed;
+        if (!is_written(self, part))
+            self->actions[part] = PLAN_IGNORE;
+    }
+    return is_needed;
+}
+
+static void
 change(struct database *self)
 {
     const struct target *target = self->parts[PART_MAIN]->restore->target;
 
     for (enum part part = 0; part < PARTS && !has_failed(self); part++)
-        if (is_written(self, part))
-            step_fetch(self->parts[part]);
+        if (plan_changes(self->actions[part]))
+            target->may_change(self->parts[part]);
+    fetch(self);
+    if (make_room(self))
+        fetch(self);
     for (enum part part = 0; part < PARTS && !has_failed(self); part++) {
         if (is_written(self, part))
             target->publish(self->parts[part]);
         else
             step_act(self->parts[part], self->actions[part]);
+        self->has_changed |= plan_changes(self->actions[part]) && !has_failed(self);
     }
 }
 
@@ -321,7 +356,7 @@ restore_together(struct database *self)
     for (enum part part = 0; part < PARTS; part++)
         step_end(self->parts[part]);
     if (has_failed(self))
-        step_emit(main, RESTORE_DATABASE_STAYS);
+        step_emit(main, self->has_changed ? RESTORE_DATABASE_MIXED : RESTORE_DATABASE_STAYS);
 }
 
 /* Of the files that only look like a database, those that came later are left to the walk. */

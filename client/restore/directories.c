@@ -442,10 +442,21 @@ make_parent(struct step *parent)
         parent->facts.then = PLAN_DIRECTORY;
     }
     text_set_add(&restore->seen, parent->path);
-    restore->target->look(parent);
-    restore->target->make_directory(parent);
+    step_attempt(parent);
     if (restore->result->is_aborted) /* otherwise the path below it reports the same error */
         step_end(parent);
+}
+
+/* A file in the way has had its own step, unless it lies above the named path. */
+static bool
+needs_parent(const struct restore *self, const char *path)
+{
+    struct stat found;
+
+    if (self->folder.top_fd < 0 ||
+        !nofollow_stat(self->folder.top_fd, restore_below_top(self, path), &found))
+        return true;
+    return !S_ISDIR(found.st_mode) && !text_set_has(self->seen, path);
 }
 
 /* Several tasks may miss the same directory, and only the first one may make it. */
@@ -457,10 +468,10 @@ step_make_parents(struct step *self)
     [[gnu::cleanup(step_free)]] struct step *parent = nullptr;
 
     if (self->rollback.is_dry || !restore_is_within(path, restore->options->copy) ||
-        restore->target->has(restore, path))
+        !needs_parent(restore, path))
         return;
     tasks_await_turn(restore->tasks);
-    if (!restore->target->has(restore, path)) {
+    if (needs_parent(restore, path)) {
         parent = step_find(restore, &self->rollback, path);
         make_parent(parent);
     }

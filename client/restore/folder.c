@@ -185,22 +185,45 @@ has_writer(struct step *self)
     return swap_has_writer(self->local);
 }
 
+bool
+restore_is_untouched(const struct restore *self, const struct stat *found)
+{
+    constexpr uint64_t tick_ns = 100'000'000; /* the clock of file times lags */
+
+    return mtime_of(&found->st_ctim) + tick_ns < self->rollback.time.at_ns;
+}
+
+/* An alarm's time is that at which the attack has reached us, which may be long after the attack. */
+static bool
+has_arrived_late(const struct step *self)
+{
+    const struct knarr_entry *present = &self->present.entry;
+
+    return self->restore->options->folder->state.lost == 0 && !self->rollback.time.is_consistent &&
+        present->uri && present->since_ns > self->rollback.time.at_ns &&
+        present->mtime_ns == local_mtime_ns(&self->existing.found);
+}
+
 /*
- * A file that nobody has touched since the time was there before, unless its directory has moved. It was
- * excluded then, or the watcher lagged. A watcher that fails may never have seen a file, however busy.
- * Test: delete_leaves_a_file_that_the_watcher_had_not_seen, in restore_delete_story.py.
+ * A version counts from when the watcher has sent it. But a file that nobody has touched since the time
+ * was there before, unless it has moved with its directory: it was excluded then, or nobody was watching.
+ * A watcher that fails may never have seen a file, however busy.
+ * Test: a_file_that_the_watcher_had_not_seen_at_that_time_stays, in restore_delete_story.py.
  */
 static bool
 seems_older(struct step *self)
 {
-    constexpr uint64_t tick_ns = 100'000'000; /* the clock of file times lags */
     const struct folder *folder = self->restore->options->folder;
-    AUTO_FREE char *parent = view_dup(path_parent(view_of(self->path)));
+    const struct stat *found = &self->existing.found;
     const bool is_failing = *folder->trouble && folder->code == HEALTH_FOLDER_FAILING;
 
-    return text_set_has(self->restore->seen, parent) &&
-        (mtime_of(&self->existing.found.st_ctim) + tick_ns < self->rollback.time.at_ns ||
-            (self->facts.deletes && is_failing && !self->present.entry.uri));
+    if (self->is_in_moved_directory || (self->wanted && !has_arrived_late(self)))
+        return false;
+    if (self->facts.deletes && is_failing && !self->present.entry.uri)
+        return true;
+    return restore_is_untouched(self->restore, found) &&
+        !restore_had_file(self->restore, self->path, (uint64_t) found->st_size,
+            local_mtime_ns(found));
 }
 
 static bool
@@ -287,11 +310,14 @@ restore_give_up_in(struct restore *self, const char *directory)
     for (size_t at = 0; at < runs->length; at += strlen(runs->at + at) + 1) {
         AUTO_FREE char *aside = memory_print("%s%s" INTERNAL_PREFIX "/replaced/%s", below,
             *below ? "/" : "", runs->at + at);
+        const bool exists = nofollow_stat(self->folder.top_fd, aside, &(struct stat){});
         const int error = swap_give_up(self->folder.top_fd, aside);
         struct knarr_result result = { .outcome = KNARR_DONE };
 
         if (error)
             local_refuse(&result, aside, "deleted", error);
+        else if (exists && self->result->counts[RESTORE_GIVEN_UP] == 0)
+            restore_emit(self, (struct restore_event){ .kind = RESTORE_GIVEN_UP });
         restore_check(self, &result);
     }
 }
@@ -304,8 +330,6 @@ restore_give_up_above(struct restore *self)
     for (; restore_is_within(path, self->options->copy);
          path[path_parent(view_of(path)).length] = '\0')
         restore_give_up_in(self, path);
-    if (self->folder.note.runs.length > 0)
-        restore_emit(self, (struct restore_event){ .kind = RESTORE_GIVEN_UP });
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
@@ -331,8 +355,6 @@ end_change(struct step *self, const char *act, int error)
             (struct restore_event){ RESTORE_DELETED, self->path, .detail = aside });
     if (error)
         step_fail(self, act, error);
-    else if (self->facts.now == PLAN_FILE)
-        step_note_shared(self, self->wanted != nullptr);
     return !error;
 }
 
@@ -366,6 +388,40 @@ is_hidden(struct step *self)
     step_fail(self, "restored", EBUSY);
     result_set_reason(&self->result, view_of(reason));
     return true;
+}
+
+/* Return 0, or the errno with which a change of the entry would fail. A missing directory is made later. */
+static int
+find_obstacle(const struct step *self, int parent)
+{
+    struct statx found = {};
+    struct stat above;
+
+    if (faccessat(parent, ".", W_OK | X_OK, AT_EACCESS) != 0 || fstat(parent, &above) != 0)
+        return errno;
+    if (statx(parent, local_name(self->local.below), AT_SYMLINK_NOFOLLOW, STATX_UID, &found) != 0)
+        return 0;
+    if (found.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+        return EBUSY;
+    if (found.stx_attributes & (STATX_ATTR_IMMUTABLE | STATX_ATTR_APPEND))
+        return EPERM;
+    return above.st_mode & S_ISVTX && geteuid() != 0 && geteuid() != above.st_uid &&
+            geteuid() != found.stx_uid
+        ? EPERM
+        : 0;
+}
+
+static bool
+may_change(struct step *self)
+{
+    const int parent = *self->local.below ? local_open_parent(self->local) : -1;
+    const int error = parent < 0 ? 0 : find_obstacle(self, parent);
+
+    if (parent >= 0)
+        close(parent);
+    if (error)
+        step_fail(self, self->wanted ? "written" : "deleted", error);
+    return !error;
 }
 
 static bool
@@ -429,22 +485,42 @@ publish(struct step *self)
     return end_change(self, "written", self->swap.error);
 }
 
+/* The files of a directory with another owner than its parent are set aside within it (swap.h). */
+static bool
+has_only_replaced_files(const struct step *self)
+{
+    const int fd = nofollow_open(self->local.top_fd, self->local.below, O_PATH | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? local_open_listing(fd) : nullptr;
+    const char *first = local_next_name(stream);
+    const bool is_so = first && strcmp(first, INTERNAL_PREFIX) == 0 && !local_next_name(stream) &&
+        nofollow_stat(fd, SWAP_REPLACED, &(struct stat){});
+
+    if (stream)
+        closedir(stream);
+    if (fd >= 0)
+        close(fd);
+    return is_so;
+}
+
 /* A directory that is not empty has entries that must stay, and these have their own events. */
 static bool
 take_directory_away(struct step *self)
 {
+    struct restore *restore = self->restore;
     const int parent = local_open_parent(self->local);
     const int error =
         parent >= 0 && unlinkat(parent, local_name(self->local.below), AT_REMOVEDIR) == 0 ? 0
                                                                                           : errno;
 
     if (!error)
-        tasks_sync_later(self->restore->tasks, parent,
-            &self->restore->folder.directories.sync_error);
-    else if (error != ENOTEMPTY && error != EEXIST && error != ENOENT)
-        step_fail(self, "deleted", error);
+        tasks_sync_later(restore->tasks, parent, &restore->folder.directories.sync_error);
     if (parent >= 0)
         close(parent);
+    if (error == ENOTEMPTY && has_only_replaced_files(self))
+        return end_change(self, "deleted",
+            swap_take_away(self->local, &self->existing, restore->tasks));
+    if (error && error != ENOTEMPTY && error != ENOENT)
+        step_fail(self, "deleted", error);
     return !error;
 }
 
@@ -501,4 +577,5 @@ finish(struct restore *self)
 }
 
 const struct target folder_target = { has, restore_walk_folder, look, has_content, has_writer,
-    seems_older, begins_with, keep, make_directory, fetch, publish, take_away, release, finish };
+    seems_older, begins_with, keep, make_directory, may_change, fetch, publish, take_away, release,
+    finish };

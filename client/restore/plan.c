@@ -23,7 +23,9 @@ decide_later(struct plan_facts facts)
 static enum plan_action
 decide_different(struct plan_facts facts)
 {
-    return facts.overwrites ? unless_in_use(facts, PLAN_REPLACE) : PLAN_CHANGED;
+    if (!facts.overwrites)
+        return PLAN_CHANGED;
+    return facts.is_doubted ? PLAN_DOUBTED : unless_in_use(facts, PLAN_REPLACE);
 }
 
 enum plan_action

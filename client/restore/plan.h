@@ -14,7 +14,7 @@ enum plan_answer { PLAN_UNASKED, PLAN_NO, PLAN_YES };
 struct plan_facts {
     bool has_time, overwrites, deletes; /* the options */
     enum plan_entry then, now;
-    bool is_doubted;     /* although we know no version, the path may have existed then */
+    bool is_doubted;     /* the present file may have been there then, unknown to the backups */
     bool is_in_database; /* a part of a SQLite database that existed then */
     enum plan_answer has_content, has_writer; /* that of then; a program that has it open */
 };

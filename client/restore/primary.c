@@ -30,6 +30,12 @@ has_content(struct step *self)
 }
 
 static bool
+always(struct step *)
+{
+    return true;
+}
+
+static bool
 never(struct step *)
 {
     return false;
@@ -158,5 +164,5 @@ finish(struct restore *self)
 }
 
 const struct target primary_target = { has, restore_list_primary, look, has_content,
-    .has_writer = never, .seems_older = never, begins_with, keep, make_directory, fetch, publish,
-    take_away, release, finish };
+    .has_writer = never, .seems_older = never, begins_with, keep, make_directory,
+    .may_change = always, fetch, publish, take_away, release, finish };

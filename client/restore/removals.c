@@ -270,6 +270,18 @@ find_later_work(struct restore *self)
     removals_fini(&removals);
 }
 
+/* The file may have been the user's last work, or ransomware's, so we only say that it exists. */
+static void
+find_later_version(struct restore *self)
+{
+    struct removals last = { .restore = self, .until_ns = self->rollback.began_ns };
+
+    removals_gather(&last, SCOPE_PATH, note_change);
+    self->result->hints.has_overwritten =
+        last.count > 0 && last.at->written_ns > self->rollback.time.at_ns;
+    removals_fini(&last);
+}
+
 /* ---- the version before ---------------------------------------------------------------------- */
 
 /* Return when the primary's version of the named file began, if that was up to the time; or 0. */
@@ -370,6 +382,9 @@ restore_find_hints(struct restore *self)
         return;
     if (options->has_time && has_changed_nothing(self))
         find_version_before(self);
+    else if (self->result->is_file && options->has_time && options->folder &&
+        self->result->counts[RESTORE_CREATED] > 0)
+        find_later_version(self);
     else if (self->result->is_file || options->deletes)
         return;
     else if (options->has_time && options->folder && has_written)

@@ -22,7 +22,7 @@ struct task {
     struct restore *restore;
     void (*run)(struct task *, const struct rollback *connections);
     struct earlier_entry *listed; /* or NULL */
-    bool is_protected;
+    bool is_protected, has_moved; /* as in struct target_entry */
     char path[];
 };
 
@@ -147,6 +147,7 @@ judge_later(struct task *task, const struct rollback *connections)
     if (text_set_has(self->blocked, step->path))
         step_want(step, nullptr, step->rollback.time);
     step->facts.deletes &= !task->is_protected;
+    step->is_in_moved_directory = task->has_moved;
     self->target->look(step);
     if (step->wanted)
         note_seen(self, step->path);
@@ -166,7 +167,9 @@ visit_later(struct restore *self, const struct target_entry *entry)
     if (is_later && !entry->is_excluded && (self->options->deletes || !entry->is_directory))
         add_task(self, entry->path,
             self->options->deletes ? estimate_bytes(self, entry->path, entry->size) : 0,
-            (struct task){ .run = judge_later, .is_protected = entry->is_protected });
+            (struct task){ .run = judge_later,
+                .is_protected = entry->is_protected,
+                .has_moved = entry->has_moved });
 }
 
 static void
@@ -331,14 +334,45 @@ find_time(struct restore *self)
     return true;
 }
 
+static void
+note_next_point(void *first_ns, const struct earlier_backup *backup)
+{
+    uint64_t *self = first_ns;
+
+    if (backup->next_ns > 0 && (*self == 0 || backup->next_ns < *self))
+        *self = backup->next_ns;
+}
+
+static bool
+skip_entry(void *, const struct earlier_entry *)
+{
+    return true;
+}
+
+/* Return the first time, or the first recovery point, at which the folder's copy was complete; or 0. */
+static uint64_t
+find_earliest_ns(const struct restore *self)
+{
+    const uint64_t complete_ns = self->folder.owners.then_since_ns;
+    uint64_t point_ns = 0;
+    struct earlier_listing listing = { { complete_ns - 1, .backup = self->options->time.backup },
+        self->options->copy, SCOPE_PATH, skip_entry, note_next_point, .context = &point_ns };
+    struct knarr_result result;
+
+    if (complete_ns == UINT64_MAX || !self->options->time.is_consistent)
+        return complete_ns == UINT64_MAX ? 0 : complete_ns;
+    earlier_list(self->options->reader, &listing, &result);
+    knarr_result_clear(&result);
+    return point_ns;
+}
+
 /* The top gets its owners at the end of the watcher's first comparison (M3 in metadata.h). */
 static bool
 prepare_folder(struct restore *self)
 {
     restore_find_usual_owners(self);
     if (self->options->deletes && self->folder.owners.then_since_ns > self->rollback.time.at_ns) {
-        self->result->complete_ns =
-            self->folder.owners.then.are_known ? self->folder.owners.then_since_ns : 0;
+        self->result->earliest_ns = find_earliest_ns(self);
         return refuse(self, RESTORE_IS_TOO_EARLY);
     }
     restore_begin_names(self);
@@ -380,6 +414,7 @@ restore_run(const struct restore_options *options, struct restore_result *result
         restore_folder_close(&self);
     text_set_clear(&self.logged);
     bytes_free(&self.later_directories);
+    bytes_free(&self.stamps);
 }
 
 void

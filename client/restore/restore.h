@@ -62,6 +62,7 @@ enum restore_event_kind {
     RESTORE_AWAITS_BACKUP,     /* it has failed, because a backup is away */
     RESTORE_ONLY_COPY,         /* no backup has what it holds now, and the disk is full */
     RESTORE_FROM_POINT,        /* this database is from the recovery point at `time_ns` */
+    RESTORE_DATABASE_MIXED,    /* one of its parts has failed after another had changed */
     RESTORE_DATABASE_STAYS,    /* with all its parts, because one has failed */
     RESTORE_UNVOUCHED,         /* root has changed it on the word of a worker or a bucket alone */
     RESTORE_METADATA_DIFFERS,  /* and stays, for lack of `overwrites` */
@@ -179,7 +180,7 @@ struct restore_result {
     bool is_aborted;      /* the server is gone, or the folder is unusable */
     bool is_full;         /* the folder's disk */
     bool is_noted;        /* the same command will go on with the same time */
-    uint64_t complete_ns; /* when the folder's first copy was complete; 0: never */
+    uint64_t earliest_ns; /* the first time that is not too early; 0: there is none yet */
     struct restore_hints hints;
 };
 

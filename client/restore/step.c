@@ -224,16 +224,19 @@ report_doubt(const struct step *self, bool is_used)
 void
 step_report_change(struct step *self, const char *aside)
 {
+    const bool is_new = self->facts.now == PLAN_ABSENT && !self->has_vacated;
     const enum restore_event_kind kind = !self->wanted ? RESTORE_DELETED
-        : self->facts.now == PLAN_ABSENT               ? RESTORE_CREATED
+        : is_new                                       ? RESTORE_CREATED
                                                        : RESTORE_REPLACED;
 
-    if (self->is_silent)
-        return;
-    if (self->wanted)
+    if (!self->is_silent && self->wanted)
         step_note_change(self);
-    restore_emit(self->restore, (struct restore_event){ kind, self->path, .detail = aside });
-    report_doubt(self, true);
+    if (!self->is_silent) {
+        restore_emit(self->restore, (struct restore_event){ kind, self->path, .detail = aside });
+        report_doubt(self, true);
+    }
+    if (self->restore->options->folder && self->facts.now == PLAN_FILE)
+        step_note_shared(self, self->wanted != nullptr);
 }
 
 void
@@ -324,8 +327,8 @@ step_decide(struct step *self)
 
     facts->has_content = facts->has_writer = PLAN_UNASKED;
     target->look(self);
-    facts->is_doubted = !self->wanted && facts->now == PLAN_FILE &&
-        ((facts->deletes && is_unknown(self)) ||
+    facts->is_doubted = facts->now == PLAN_FILE &&
+        ((!self->wanted && facts->deletes && is_unknown(self)) ||
             (!self->restore->options->ignores_doubts && target->seems_older(self)));
     if (plan_decide(*facts) == PLAN_COMPARE)
         facts->has_content = answer(target->has_content(self));
@@ -361,23 +364,37 @@ step_fetch(struct step *self)
         fetch_again(self);
 }
 
-/* The last resort for a file that does not fit beside the one that it replaces. */
+bool
+step_lacks_room(const struct step *self)
+{
+    return is_full(self->error) && self->restore->options->gives_up;
+}
+
+bool
+step_can_read(struct step *self)
+{
+    want(self, self->wanted, self->earlier);
+    return step_read(self, self->wanted->size, 0, drop_bytes, nullptr);
+}
+
+bool
+step_vacate(struct step *self)
+{
+    const struct target *target = self->restore->target;
+
+    target->look(self);
+    self->is_silent = self->wanted;
+    self->has_vacated = target->take_away(self);
+    self->is_silent = false;
+    target->look(self);
+    return self->has_vacated;
+}
+
 static bool
 make_room(struct step *self)
 {
-    const struct target *target = self->restore->target;
-    bool is_taken;
-
-    if (!is_full(self->error) || !self->restore->options->gives_up ||
-        self->facts.now != PLAN_FILE ||
-        !step_read(self, self->wanted->size, 0, drop_bytes, nullptr))
-        return false;
-    want(self, self->wanted, self->earlier);
-    self->is_silent = true;
-    is_taken = target->take_away(self);
-    self->is_silent = false;
-    target->look(self);
-    return is_taken;
+    return step_lacks_room(self) && self->facts.now == PLAN_FILE && step_can_read(self) &&
+        step_vacate(self);
 }
 
 static void
@@ -407,7 +424,7 @@ static void
 leave(const struct step *self, enum plan_action action)
 {
     if (action == PLAN_DOUBTED)
-        step_emit(self, is_unknown(self) ? RESTORE_UNKNOWN : RESTORE_UNSEEN);
+        step_emit(self, !self->wanted && is_unknown(self) ? RESTORE_UNKNOWN : RESTORE_UNSEEN);
     else if (action == PLAN_CHANGED)
         step_emit(self, RESTORE_CHANGED);
     else if (action == PLAN_NEWER)
@@ -424,7 +441,7 @@ check(struct step *self, enum plan_action action)
 {
     if (action == PLAN_IN_USE)
         step_emit(self, RESTORE_IN_USE);
-    else if (plan_changes(action))
+    else if (plan_changes(action) && self->restore->target->may_change(self))
         is_available(self);
 }
 

@@ -70,6 +70,7 @@ struct restore {
     struct text_set *logged;        /* the paths beside which we have seen the name of a log */
     struct text_set *databases;     /* those of them that we have visited; they come last */
     struct text_set *blocked;       /* files that have to wait until a directory is taken away */
+    struct bytes stamps;            /* of the files of that time, sorted; see survey.c */
     struct bytes later_directories; /* each path with a NUL, parents first */
     struct restore_folder folder;
 };
@@ -84,8 +85,10 @@ struct step {
     const struct knarr_entry *wanted;    /* one of these two; NULL: the path did not exist */
     const struct earlier_entry *earlier; /* `listed`, if that is the one */
     struct plan_facts facts;
-    uint64_t uncounted_bytes; /* for the progress */
-    bool is_silent;           /* about success */
+    uint64_t uncounted_bytes;   /* for the progress */
+    bool has_vacated;           /* its old file is gone already */
+    bool is_in_moved_directory; /* or in a new one */
+    bool is_silent;             /* about success */
 
     struct knarr_result result; /* the failure so far */
     bool is_unreadable;         /* that failure is the server's, when it should send the content */
@@ -113,6 +116,7 @@ struct target_entry {
     uint64_t size; /* or 0 */
     bool is_directory;
     bool is_protected; /* on another mount, so we may not take it away */
+    bool has_moved;    /* with a directory above it, which has come or changed since the time */
     bool is_excluded;  /* a file that we must not even name, unless it belongs to a database */
 };
 
@@ -129,11 +133,12 @@ struct target {
     void (*look)(struct step *); /* sets `now` */
     bool (*has_content)(struct step *);
     bool (*has_writer)(struct step *);
-    bool (*seems_older)(struct step *); /* than the time, although no version is known */
+    bool (*seems_older)(struct step *); /* than the time, although the server saw it only later */
     bool (*begins_with)(struct step *, struct view);
 
     void (*keep)(struct step *);           /* a file or a directory: see to its metadata */
     void (*make_directory)(struct step *); /* perhaps in the place of a file */
+    bool (*may_change)(struct step *);     /* as far as we can tell beforehand */
     bool (*fetch)(struct step *);          /* get ready to publish, but change nothing */
     bool (*publish)(struct step *);
     bool (*take_away)(struct step *); /* a file, or a directory if it is empty */
@@ -163,6 +168,8 @@ void restore_list_primary(struct restore *, target_visit *);
 bool restore_survey(struct restore *); /* true: the restore is large */
 /* If the file has the name of a log, note that the one beside it may be a database. */
 void restore_note_log(struct restore *, const char *path);
+/* Return true if the tree had a file with this name, size and time, in any directory. */
+bool restore_had_file(const struct restore *, const char *path, uint64_t size, uint64_t mtime_ns);
 
 /* time.c */
 /* Set the time for a restore without one; it stays 0 if only the primary's files are wanted. */
@@ -196,6 +203,10 @@ bool step_needs_rescue(struct step *);
 bool step_rescue(struct step *); /* false: the step has failed */
 enum plan_action step_decide(struct step *);
 bool step_fetch(struct step *);
+/* The last resort for a file that does not fit beside the one that it replaces, in three parts. */
+bool step_lacks_room(const struct step *); /* and the user has given up the old content */
+bool step_can_read(struct step *);           /* the wanted version */
+bool step_vacate(struct step *);           /* remove the old file */
 void step_act(struct step *, enum plan_action);
 void step_attempt(struct step *); /* decide and act */
 void step_end(struct step *);     /* report its failure, if any */
@@ -220,6 +231,7 @@ bool restore_folder_open(struct restore *); /* false: the error is reported */
 void restore_folder_close(struct restore *);
 const char *restore_below_top(const struct restore *, const char *path);
 bool restore_folder_is_empty(const struct restore *);
+bool restore_is_untouched(const struct restore *, const struct stat *); /* since the time */
 /* Return true if a connected backup will keep this content of the path as a version. */
 bool step_stays_as_version(struct step *, const uint8_t hash[CONTENT_HASH_BYTES]);
 /* Delete what the earlier runs have set aside: in one directory, or in the named one and all above it. */

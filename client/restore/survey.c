@@ -4,6 +4,8 @@
  */
 #include "client/restore/step.h"
 
+#include <xxhash.h>
+
 enum { LARGE_FILES = 256, LARGE_BYTES = 64 << 20 };
 
 struct survey {
@@ -27,6 +29,39 @@ survey_entry(struct restore *self, const struct target_entry *entry)
         restore_note_log(self, entry->path);
 }
 
+/* A *stamp* tells that a file has only moved with its directory, which changes none of its times. */
+static uint64_t
+stamp_of(const char *path, uint64_t size, uint64_t mtime_ns)
+{
+    const char *name = strrchr(path, '/');
+
+    return XXH3_64bits_withSeed(name, strlen(name), size ^ mtime_ns);
+}
+
+static int
+compare_stamps(const void *one, const void *other)
+{
+    return memcmp(one, other, sizeof(uint64_t));
+}
+
+bool
+restore_had_file(const struct restore *self, const char *path, uint64_t size, uint64_t mtime_ns)
+{
+    const uint64_t stamp = stamp_of(path, size, mtime_ns);
+
+    return self->stamps.length > 0 &&
+        bsearch(&stamp, self->stamps.at, self->stamps.length / sizeof stamp, sizeof stamp,
+            compare_stamps);
+}
+
+static void
+note_stamp(struct restore *self, const struct earlier_entry *file)
+{
+    const uint64_t stamp = stamp_of(file->path, file->entry.size, file->entry.mtime_ns);
+
+    bytes_add(&self->stamps, (struct view){ (const char *) &stamp, sizeof stamp });
+}
+
 static bool
 survey_earlier(void *survey, const struct earlier_entry *found)
 {
@@ -41,6 +76,8 @@ survey_earlier(void *survey, const struct earlier_entry *found)
     if (found->entry.is_directory)
         return true;
     restore_note_log(restore, found->path);
+    if (options->folder && options->has_time)
+        note_stamp(restore, found);
     restore->result->is_file |= strcmp(found->path, options->path) == 0;
     options->on_expected(options->context, found->entry.size);
     self->files++;
@@ -73,6 +110,9 @@ restore_survey(struct restore *self)
     }
     if (self->options->folder && !self->result->is_file)
         restore_survey_primary(self);
+    if (self->stamps.length > 0)
+        qsort(self->stamps.at, self->stamps.length / sizeof(uint64_t), sizeof(uint64_t),
+            compare_stamps);
     if (!is_certain && self->rollback.time.at_ns > 0 && !self->result->is_aborted &&
         !is_settled_file(self))
         self->result->is_uncertain = true;

@@ -19,7 +19,7 @@ struct walk {
     target_visit *visit;
     struct text_set *mount_points, *foreign_mounts; /* as paths on the server */
     struct own_secrets secrets;
-    struct bytes pending; /* directories, each as a flag `is_protected`, its path and a NUL */
+    struct bytes pending; /* directories: two flags for their entries, the path, and a NUL */
 };
 
 /* We go by the table, because even a look at a dead mount may hang. */
@@ -47,10 +47,11 @@ find_mounts(struct walk *self)
 }
 
 static void
-add_pending(struct walk *self, const char *path, bool is_protected)
+add_pending(struct walk *self, struct target_entry directory)
 {
-    bytes_add_text(&self->pending, is_protected ? "1" : "0");
-    bytes_add(&self->pending, (struct view){ path, strlen(path) + 1 });
+    bytes_add_text(&self->pending, directory.is_protected ? "1" : "0");
+    bytes_add_text(&self->pending, directory.has_moved ? "1" : "0");
+    bytes_add(&self->pending, (struct view){ directory.path, strlen(directory.path) + 1 });
 }
 
 static bool
@@ -87,8 +88,10 @@ visit_name(struct walk *self, int directory, const struct dirent *name, struct t
     entry.is_protected |= text_set_has(self->mount_points, entry.path);
     entry.is_excluded = !entry.is_directory && patterns_match(folder->excludes, below, false);
     self->visit(self->restore, &entry);
+    entry.has_moved |= !text_set_has(self->restore->seen, entry.path) &&
+        !restore_is_untouched(self->restore, &found);
     if (entry.is_directory)
-        add_pending(self, entry.path, entry.is_protected);
+        add_pending(self, entry);
 }
 
 /* Only a restore that must take all later files away has failed if it cannot see them. */
@@ -110,8 +113,9 @@ report_unreadable(const struct walk *self, const char *path, int error)
 }
 
 static void
-list_directory(struct walk *self, const char *path, bool is_protected)
+list_directory(struct walk *self, struct target_entry directory)
 {
+    const char *path = directory.path;
     const int fd = nofollow_open(self->restore->folder.top_fd,
         restore_below_top(self->restore, path), O_RDONLY | O_DIRECTORY);
     struct dirent **names = nullptr;
@@ -126,7 +130,8 @@ list_directory(struct walk *self, const char *path, bool is_protected)
         if (strcmp(name->d_name, ".") != 0 && strcmp(name->d_name, "..") != 0 &&
             !self->restore->result->is_aborted)
             visit_name(self, fd, name,
-                (struct target_entry){ entry, .is_protected = is_protected });
+                (struct target_entry){ entry, .is_protected = directory.is_protected,
+                    .has_moved = directory.has_moved });
     }
     free((void *) names);
     if (fd >= 0)
@@ -145,12 +150,14 @@ restore_walk_folder(struct restore *restore, target_visit *visit)
         return;
     find_mounts(&self);
     own_secrets_read(&self.secrets, options->conf_file);
-    add_pending(&self, options->path, false);
+    add_pending(&self, (struct target_entry){ .path = options->path });
     for (size_t at = 0; at < self.pending.length;) {
         AUTO_FREE char *next = view_dup(view_of(self.pending.at + at)); /* the list may move */
 
         at += strlen(next) + 1;
-        list_directory(&self, next + 1, *next == '1');
+        list_directory(&self,
+            (struct target_entry){ next + 2, .is_protected = next[0] == '1',
+                .has_moved = next[1] == '1' });
     }
     bytes_free(&self.pending);
     own_secrets_fini(&self.secrets);

@@ -171,16 +171,17 @@ ask_for_names(const struct restore_command *self)
 static void
 explain_early_time(const struct restore_command *self)
 {
-    char time[TEXT_FIELD_BYTES];
-    AUTO_FREE char *remedy = self->result.complete_ns == 0
-        ? memory_print("Wait for the first copy")
-        : memory_print("Choose a %s after %s", options.consistent ? "recovery point" : "time",
-              text_time(self->result.complete_ns, time));
+    char time[MOMENT_BYTES];
+    AUTO_FREE char *words =
+        restore_same_words(self, moment_print(self->result.earliest_ns, time), "");
+    AUTO_FREE char *remedy = self->result.earliest_ns == 0
+        ? memory_print("wait for the first copy")
+        : memory_print("take the earliest complete state: " CMD "knarr restore %s" CMD_END, words);
 
     call_failed(
         "nothing is restored, because knarr had no complete copy of %s at that time, and so "
-        "cannot tell which files came later. %s, or leave out %s",
-        self->options.folder->directory, remedy, options.consistent ? "--consistent" : "--delete");
+        "cannot tell which files came later. Leave out %s, or %s",
+        self->options.folder->directory, options.consistent ? "--consistent" : "--delete", remedy);
 }
 
 void
@@ -201,7 +202,7 @@ restore_explain_refusal(const struct restore_command *self)
         call_failed("nothing is changed, because the files must fit together. %s, then " CMD
                     "knarr restore %s" CMD_END,
             self->result.counts[RESTORE_IN_USE] > 0 ? "Stop the program that uses these files"
-                                                    : "Connect the backups that have these files",
+                                                    : "Fix the cause above",
             words);
 }
 
@@ -342,25 +343,44 @@ print_commands(const struct restore_command *self, enum restore_event_kind kind,
 }
 
 static void
-advise_room(const struct restore_command *self)
+offer_to_give_up(const struct restore_command *self, const char *words)
 {
     const struct bytes *names = &self->only_copies;
-    AUTO_FREE char *words = words_to_go_on(self, "");
-    const bool can_give_up = self->options.overwrites && !self->options.gives_up;
 
-    if (can_give_up && names->length > 0)
+    if (names->length > 0)
         call_notice("no backup has what these files hold:");
-    for (size_t at = 0; can_give_up && at < names->length; at += strlen(names->at + at) + 1)
+    for (size_t at = 0; at < names->length; at += strlen(names->at + at) + 1)
         text_line(stderr, "    %s", names->at + at);
-    if (!can_give_up)
-        call_failed("the disk is full. Make room, then " CMD "knarr restore %s%s" CMD_END, words,
-            self->options.gives_up ? " --give-up" : "");
+    call_failed("the disk is full. Make room, and repeat the command. Or give up all that this "
+                "restore replaces or takes away%s: " CMD "knarr restore %s --give-up" CMD_END,
+        self->result.counts[RESTORE_RESUMED] > 0 ? ", also what its earlier runs have set aside"
+                                                 : "",
+        words);
+}
+
+/* Ransomware that writes new files leaves nothing to replace, and then only those can make room. */
+static void
+advise_room(const struct restore_command *self)
+{
+    const struct restore_options *own = &self->options;
+    const uint64_t *counts = self->result.counts;
+    char time[MOMENT_BYTES];
+    AUTO_FREE char *words = words_to_go_on(self, "");
+    AUTO_FREE char *deleting =
+        restore_words(self, self->path, exact_time(self, time), " --overwrite --delete");
+
+    if (own->overwrites && !own->gives_up && !self->has_made_room)
+        offer_to_give_up(self, words);
+    else if (!own->deletes && counts[RESTORE_NEWER] > 0)
+        call_failed(
+            "the disk is full. Make room, and repeat the command. Or set all files back, and "
+            "take away those that came later: " CMD "knarr restore %s" CMD_END,
+            deleting);
     else
-        call_failed("the disk is full. Make room, and repeat the command. Or give up all that this "
-                    "restore replaces%s: " CMD "knarr restore %s --give-up" CMD_END,
-            self->result.counts[RESTORE_RESUMED] > 0 ? ", also what its earlier runs have set aside"
-                                                     : "",
-            words);
+        call_failed("the disk %s: " CMD "knarr restore %s%s" CMD_END,
+            self->has_made_room ? "was full, but the deleted files have made room. To go on"
+                                : "is full. Make room, and go on",
+            words, own->gives_up ? " --give-up" : "");
 }
 
 static void
@@ -377,7 +397,8 @@ advise_repetition(const struct restore_command *self)
                     "knarr restore %s" CMD_END,
             words);
     if (counts[RESTORE_UNSEEN] > 0)
-        call_failed("to take those files away all the same: " CMD "knarr restore %s --yes" CMD_END,
+        call_failed("to replace or take away those files all the same: " CMD
+                    "knarr restore %s --yes" CMD_END,
             words);
     if (self->needs_sudo) /* and root does not read our note */
         call_failed("some directories belong to another user. To restore their files, too: " CMD

@@ -47,9 +47,10 @@ static const struct line lines[SUMMARY_KINDS] = {
         .after = " is a directory now, and stays. Rename it, if you want the file back" },
     [RESTORE_IN_USE] = { "skipped", .after = " is in use by a program, and stays" },
     [RESTORE_UNKNOWN] = { "skipped",
-        .after = " stays, because the backups cannot tell whether it came later" },
+        .after = " stays, because the backups cannot tell whether it came later. If it did, remove "
+                 "it yourself" },
     [RESTORE_UNSEEN] = { "skipped",
-        .after = " stays, because it may have been there before knarr saw it" },
+        .after = " stays, because it seems to have been there at that time, before knarr saw it" },
     [RESTORE_FAILED] = { "failed", .after = " is not restored: ", .is_only_listed = true,
         .has_bare_sample = true },
     [RESTORE_OLDER] = { .after = " is the version of ",
@@ -139,6 +140,7 @@ print_change(struct restore_command *self, const struct restore_event *event)
 {
     const unsigned aside = event->kind == RESTORE_REPLACED ? SUMMARY_SET_ASIDE : SUMMARY_MOVED_AWAY;
 
+    self->has_made_room |= event->kind == RESTORE_DELETED && !event->detail;
     if (event->detail)
         bytes_add(&self->only_copies, (struct view){ event->detail, strlen(event->detail) + 1 });
     print_line(self, event, event->detail ? aside : (unsigned) event->kind, event->detail);
@@ -270,6 +272,10 @@ print_notice(struct restore_command *self, const struct restore_event *event)
     else if (event->kind == RESTORE_FROM_POINT)
         call_notice("the database %s and its log are from the recovery point of %s", name,
             text_time(event->time_ns, time));
+    else if (event->kind == RESTORE_DATABASE_MIXED)
+        call_failed("the database %s is only partly restored. Let no program open it until you "
+                    "have fixed the cause, and repeated the command",
+            name);
     else if (event->kind == RESTORE_DATABASE_STAYS)
         call_notice("the database %s and its logs belong together, so they are left as they are",
             name);
@@ -328,6 +334,7 @@ restore_report_event(void *command, const struct restore_event *event)
     case RESTORE_RESUMED:
     case RESTORE_UNNOTED:
     case RESTORE_FROM_POINT:
+    case RESTORE_DATABASE_MIXED:
     case RESTORE_DATABASE_STAYS:
     case RESTORE_GIVEN_UP: print_notice(self, event); break;
     default:

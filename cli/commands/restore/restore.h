@@ -36,6 +36,7 @@ struct restore_command {
     struct bytes samples[RESTORE_EVENT_KINDS]; /* the first paths of each kind, each with a NUL */
     struct bytes only_copies; /* local paths that --give-up would destroy, likewise */
     bool has_begun, has_named_abort;
+    bool has_made_room;  /* by deleting later files */
     bool lacks_nothing;  /* after a recovery, so that is no failure */
     bool needs_sudo;     /* for a directory of another user */
     bool skipped_access; /* we left out the account with the access keys and bucket settings */

@@ -46,6 +46,8 @@ each_option_means_one_thing(void)
             .expected = { PLAN_IGNORE, PLAN_IGNORE, PLAN_TAKE_AWAY } },
         { "a file that may be older", PLAN_ABSENT, PLAN_FILE, .is_doubted = true,
             .expected = { PLAN_IGNORE, PLAN_IGNORE, PLAN_DOUBTED } },
+        { "a file that had changed unseen", PLAN_FILE, PLAN_FILE, PLAN_NO, .is_doubted = true,
+            .expected = { PLAN_CHANGED, PLAN_DOUBTED, PLAN_DOUBTED } },
         { "a later log changes its database", PLAN_ABSENT, PLAN_FILE, .is_in_database = true,
             .expected = { PLAN_CHANGED, PLAN_TAKE_AWAY, PLAN_TAKE_AWAY } },
     };

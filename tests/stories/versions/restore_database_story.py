@@ -8,7 +8,8 @@ import sys
 
 import pytest
 
-from support import content_of, has, same, tree
+from support import MIB, content_of, has, needs_private_mounts, same, tree
+from support.disks import Mounted
 from support.folders import keeping, remove, set_aside, watching
 from support.restores import point, printed, restore, source
 from support.trees import URI, make, serve
@@ -111,6 +112,34 @@ def test_if_one_part_cannot_be_restored_all_stay(site):
     later = tree(source(site))
     has(restore(site, source(site), "--at", before, "--overwrite", code=1), "db-wal is not restored", "belong together")
     same(tree(source(site)), later)
+
+
+def test_if_the_database_cannot_be_replaced_its_logs_stay(site):
+    needs_private_mounts()
+    run_program(site, FILL)
+    watching(site, {})
+    before = point(site)
+    run_program(site, "DELETE FROM t WHERE id > 100; VACUUM", "closes")
+    site.in_sync()
+    later = tree(source(site))
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount --bind source/app/db source/app/db && exec "$@"', "sh",
+                           os.path.join(site.programs, "knarr"), "restore", source(site), "--at", before, "--overwrite"],
+                          cwd=site.directory, env=site.environment(), capture_output=True, check=False)
+    same((done.returncode, tree(source(site))), (1, later), done)
+
+
+@pytest.mark.slow
+def test_a_database_that_does_not_fit_beside_itself_can_be_given_up(site):
+    with Mounted(site, "source", 4 * MIB):
+        run_program(site, FILL + "; CREATE TABLE large(v); INSERT INTO large VALUES (randomblob(1500000))", "closes")
+        run_program(site, "UPDATE t SET v = 1")
+        watching(site, {})
+        before = point(site)
+        run_program(site, "DELETE FROM t", "closes")
+        make(site, {"filler": bytes(range(256)) * 5000})
+        site.in_sync()
+        restore(site, *printed(restore(site, source(site, "app"), "--at", before, "--overwrite", code=1)))
+        same(rows(site), 300)
 
 
 def test_a_database_that_a_program_has_open_stays_whole(site):

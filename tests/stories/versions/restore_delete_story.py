@@ -1,5 +1,6 @@
 """`restore --delete` also takes away what came later, and destroys nothing."""
 
+import glob
 import json
 import os
 import shutil
@@ -8,9 +9,10 @@ import time
 
 import pytest
 
-from support import MIB, content_of, has, same, tree, until
+from support import MIB, content_of, has, needs_root, same, tree, until
 from support.disks import Mounted
-from support.folders import await_finding, await_ok, entries, folder, keeping, remove, set_aside, start_watcher, watching
+from support.folders import await_finding, await_ok, entries, folder, keeping, remove, rename, set_aside, start_watcher, stopped, watching
+from support.owners import give
 from support.restores import point, printed, restore, source
 from support.trees import make, serve
 from support.versions import files, moment, now
@@ -115,31 +117,56 @@ def test_a_time_before_the_first_copy_is_refused(site):
     make(site, {"a": b"a"})
     serve(site, keeping(site), knarr=folder(site, external=True))
     site.write("beside", "a recovery point", "--wait")
+    time.sleep(1.5)
     early = now()
     start_watcher(site)
     until(lambda: site.run("wait").returncode == 0, "the first copy")
+    point(site)
     for more in ["--delete"], ["--consistent"]:
-        has(restore(site, source(site), "--at", early, "--overwrite", *more, code=1), "no complete copy")
-    same(tree(source(site)), {b"a": b"a"})
+        make(site, {"later": b"l"})
+        said = restore(site, source(site), "--at", early, "--overwrite", *more, code=1)
+        same(("no complete copy" in said, tree(source(site))), (True, {b"a": b"a", b"later": b"l"}))
+        restore(site, *printed(said))
+        same(tree(source(site)), {b"a": b"a"})
 
 
-def test_delete_leaves_a_file_that_the_watcher_had_not_seen(site):
-    make(site, {"a": b"a"})
-    serve(site, keeping(site), knarr=folder(site, external=True))
-    watcher = start_watcher(site)
-    until(lambda: site.run("wait").returncode == 0, "the first copy")
-    watcher.terminate()
-    watcher.wait()
-    make(site, {"unseen": b"u"})
-    time.sleep(0.3)
-    before = now()
-    make(site, {"later": b"l"})
-    start_watcher(site)
-    until(lambda: site.run("wait").returncode == 0, "the watcher has caught up")
+def test_a_file_that_the_watcher_had_not_seen_at_that_time_stays(site):
+    watching(site, {"a": b"monday"})
+    with stopped(site):
+        make(site, {"a": b"tuesday", "unseen/b": b"b"})
+        time.sleep(0.3)
+        before, then = now(), tree(source(site))
+        make(site, {"later": b"l"})
+    site.in_sync()
     said = restore(site, source(site), "--at", before, *EXACT, code=1)
-    same(tree(source(site)), {b"a": b"a", b"unseen": b"u"})
+    same(tree(source(site)), then)
     restore(site, *printed(said))
-    same(tree(source(site)), {b"a": b"a"})
+    same(tree(source(site)), {b"a": b"monday"})
+
+
+def test_files_that_have_moved_with_their_directories_are_no_doubt(site):
+    watching(site, {"a/same name": b"a", "a/1": b"1", "b/same name": b"bb"})
+    make(site, {"album/photo": b"p"}, "outside")
+    before, then = point(site), entries(source(site))
+    for old, new in ("a", "between"), ("b", "a"), ("between", "b"), ("../outside/album", "album"):
+        rename(site, old, new)
+    site.in_sync()
+    restore(site, source(site), "--at", before, *EXACT)
+    same(entries(source(site)), then)
+
+
+def test_a_later_directory_of_another_user_goes_and_stays_private(site):
+    needs_root()
+    watching(site, {"plugin": b"was a file"})
+    before = moment(site)
+    site.write("beside", "so that the backup is past that time", "--wait")
+    site.knarr("backup", "pause", "b1")
+    remove(site, "plugin")
+    make(site, {"plugin/data": b"only here"})
+    give(source(site, "plugin"), 5001, mode=0o700)
+    restore(site, source(site), "--at", before, *EXACT)
+    (kept,) = glob.glob(source(site, ".knarr/replaced/*/plugin/.knarr/replaced/*/data"))
+    same((tree(source(site)), content_of(kept)), ({b"plugin": b"was a file"}, b"only here"))
 
 
 def test_a_path_that_did_not_exist_is_not_taken_away_as_a_whole(site):

@@ -497,6 +497,28 @@ def test_root_follows_no_link_and_keeps_the_owner(site):
           if not os.path.islink(os.path.join(here, name))}, {ANN})
 
 
+@pytest.mark.parametrize("name", ["a/x", "a/"])
+def test_a_link_that_came_later_does_not_lead_the_restore_elsewhere(site, name):
+    watching(site, {"a/x": b"a", "b/x": b"b"})
+    before = moment(site)
+    remove(site, "a")
+    os.symlink("b", source(site, "a"))
+    make(site, {"b/x": b"work"})
+    site.in_sync()
+    site.knarr(*printed_commands(site.knarr("restore", source(site, name), "--at", before, code=1))[0])
+    same(tree(source(site)), {b"a": None, b"a/x": b"a", b"b": None, b"b/x": b"work"})
+
+
+def test_a_named_file_that_was_saved_again_before_it_went_points_to_its_versions(site):
+    watching(site, {"thesis": b"1", "stays": b"s"})
+    before = moment(site)
+    make(site, {"thesis": b"2"})
+    site.in_sync()
+    remove(site, "thesis")
+    site.in_sync()
+    has(site.knarr("restore", source(site, "thesis"), "--at", before), "overwritten before they were deleted")
+
+
 def test_a_file_in_the_place_of_a_directory_fails_each_path_below_it_once(site):
     watching(site, {"d/e/a": b"a", "d/e/b": b"b"})
     before = moment(site)

@@ -5,8 +5,9 @@ import subprocess
 
 import pytest
 
-from support import content_of, has, needs_private_mounts, same, tree
+from support import content_of, has, needs_private_mounts, needs_root, same, tree
 from support.folders import set_aside, watching
+from support.owners import give
 from support.restores import point, printed, restore, source
 from support.trees import make
 
@@ -63,10 +64,23 @@ def test_a_consistent_restore_changes_nothing_if_a_backup_lacks_a_file(site):
     same((tree(source(site)), set_aside(site)), ({b"a": b"bad", b"z": b"bad"}, {}))
 
 
+def test_a_consistent_restore_changes_nothing_if_a_directory_is_closed(site):
+    needs_root()
+    make(site, {"a": b"good", "z/b": b"good"})
+    give(source(site), 65534)
+    give(source(site, "a"), 65534)
+    site.run_as_nobody()
+    watching(site, {})
+    has(restore(site, *spoil(site, ["a", "z/b"]), "--consistent", code=1, **site.as_user), "nothing is changed")
+    same(content_of(source(site, "a")), b"bad")
+
+
 def test_a_second_name_outside_the_restore_is_reported(site):
     watching(site, {"linked": b"good"})
     os.link(source(site, "linked"), site.path("outside"))
-    has(restore(site, *spoil(site, ["linked"]), code=1), source(site, "linked") + " is replaced, but it had a second name")
+    words = spoil(site, ["linked"])
+    for more in ["--dry-run"], []:
+        has(restore(site, *words, *more, code=1), source(site, "linked") + " is replaced, but it had a second name")
     same([content_of(source(site, "linked")), content_of(site.path("outside"))], [b"good", b"bad"])
 
 

@@ -118,3 +118,19 @@ def test_on_a_full_disk_the_printed_command_gives_up_what_no_backup_has(site, co
         has(said, "no backup has what these files hold", source(site, "%02d" % (count - 1)))
         restore(site, *printed(said))
         same(({name: content_of(source(site, name)) for name in good}, set_aside(site), notes(site)), (good, {"kept": b"another restore's"}, []))
+
+
+@pytest.mark.slow
+def test_if_an_attackers_new_files_fill_the_disk_the_printed_commands_finish(site):
+    good = {"%02d" % number: os.urandom(300_000) for number in range(10)}
+    with Mounted(site, "source", 4 * MIB):
+        watching(site, good)
+        words = [source(site), "--at", moment(site)]
+        for name in good:
+            remove(site, name)
+            make(site, {name + ".locked": os.urandom(300_000)})
+        site.in_sync()
+        for _ in range(2):
+            words = printed(restore(site, *words, code=1))
+        restore(site, *words)
+        same(tree(source(site)), {name.encode(): content for name, content in good.items()})
