@@ -232,7 +232,7 @@ class Rescue:
         return any(text in output for output in self.outputs)
 
     def is_doubted(self, path):
-        is_announced = self.has_said(path + " may have had") or self.has_said(path + " is not restored") or past.UNCOVERED.search(self.outputs[-1])
+        is_announced = self.has_said(path + " may have had") or self.has_said(path + " is not restored") or any(map(past.UNCOVERED.search, self.outputs))
         return is_announced and not self.is_unchanged(path)
 
     def fault_of(self, path, content, back):
