@@ -76,8 +76,7 @@ digest_of(const uint8_t hash[CONTENT_HASH_BYTES])
 void alarm_make_plan(struct journal *, struct alarm *); /* also counts `awaited` */
 
 /* moves.c */
-void moves_note_upload(struct journal *, const struct alarm *,
-    const uint8_t *hash);                            /* once counted */
+void moves_note_upload(struct journal *, struct alarm *, const uint8_t *hash); /* once counted */
 bool moves_follow(struct journal *, struct alarm *); /* false: a scan has to end first */
 
 /* snapshot.c; also alarm_begin() and alarm_renew_snapshot() */
@@ -88,7 +87,7 @@ void alarm_count_file(struct alarm *, const char *path, const uint8_t *hash, int
 bool alarm_has_large_loss(const struct alarm *);
 /* Until a scan has ended, this guesses that the snapshot's files are present. */
 struct hash_count snapshot_count(const struct daily_snapshot *, const uint8_t *hash);
-void snapshot_add(struct daily_snapshot *, const uint8_t *hash, int32_t taken, int32_t present);
+void snapshot_adjust(struct daily_snapshot *, const uint8_t *hash, int32_t taken, int32_t present);
 uint64_t snapshot_lost(const struct daily_snapshot *);
 bool snapshot_is_large(const struct daily_snapshot *, uint64_t lost, uint64_t young);
 

@@ -49,7 +49,7 @@ bursts_place(struct bursts *self, const struct damage *damage)
         follows_renames(self, damage->at_ns) && damage->renamed_ns >= self->renames_start_ns;
     const uint64_t start_ns = was_renamed ? self->renames_start_ns : damage->at_ns;
     const bool follows_edits = (was_renamed || !damage->is_overwrite) && !latest->has_removal &&
-        latest->lost + latest->young <= BURST_EDITS_MAX &&
+        latest->lost + latest->young < BURST_LARGE_FILES &&
         start_ns >= latest->end_ns + AFTER_EDITS_NS;
 
     if (follows_edits || damage->at_ns < latest->start_ns ||

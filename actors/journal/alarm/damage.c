@@ -41,7 +41,7 @@ note_loss(const struct change_walk *walk, const struct catalog_row *row, enum lo
             .is_young = is_young });
 }
 
-/* Note that a file is removed or moved. The files of a renamed directory keep their own names. */
+/* Note that a file is removed or moved. */
 static void
 note_departure(void *context, const struct catalog_row *row)
 {
@@ -56,7 +56,7 @@ note_departure(void *context, const struct catalog_row *row)
         ledger_note_directory(walk->journal, self, row, walk->at_ns);
     if (!row_is_file(row))
         return;
-    if (alarm_counts(self, row->path) && !(stays && op->is_directory))
+    if (alarm_counts(self, row->path))
         note_loss(walk, row, stays ? LOSS_MOVED : LOSS_REMOVED);
     alarm_count_file(self, row->path, row->hash, -1);
     if (stays)
@@ -70,8 +70,8 @@ note_growth(struct daily_snapshot *snapshot, const uint8_t *old_hash, const uint
     const struct hash_count old = snapshot_count(snapshot, old_hash);
 
     if (old.taken > 0 && old.present <= old.taken && digest_of(new_hash) != 0) {
-        snapshot_add(snapshot, old_hash, -1, 0);
-        snapshot_add(snapshot, new_hash, +1, 0);
+        snapshot_adjust(snapshot, old_hash, -1, 0);
+        snapshot_adjust(snapshot, new_hash, +1, 0);
     }
 }
 

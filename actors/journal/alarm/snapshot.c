@@ -46,7 +46,7 @@ snapshot_count(const struct daily_snapshot *self, const uint8_t *hash)
 }
 
 void
-snapshot_add(struct daily_snapshot *self, const uint8_t *hash, int32_t taken, int32_t present)
+snapshot_adjust(struct daily_snapshot *self, const uint8_t *hash, int32_t taken, int32_t present)
 {
     struct hash_count *count = hash_counts_slot(&self->counts, digest_of(hash));
 
@@ -88,7 +88,7 @@ alarm_count_file(struct alarm *self, const char *path, const uint8_t *hash, int3
 {
     if (digest_of(hash) != 0 && alarm_counts(self, path) &&
         (self->snapshot.is_counted || strcmp(path, self->snapshot.after) <= 0))
-        snapshot_add(&self->snapshot, hash, 0, change);
+        snapshot_adjust(&self->snapshot, hash, 0, change);
 }
 
 /* ---- scans ----------------------------------------------------------------------------------- */

@@ -438,6 +438,27 @@ def test_the_undo_goes_back_before_a_long_run_of_renames(site, encrypt_files, ha
     undo(site, {**NOTES, **OLD}, overwrites=False)
 
 
+def test_a_directory_that_an_attack_has_renamed_gets_its_name_back(site):
+    morning(site)
+    at(site, 0)
+    rename(site, "old", "old.locked")
+    site.in_sync()
+    encrypt_in_place(site, [name.replace("old/", "old.locked/") for name in OLD])
+    follow(site, OLD)
+
+
+def test_the_undo_of_a_removal_brings_several_files_that_were_saved_a_moment_before(site):
+    morning(site)
+    clocks.set_clock(site, "-20")
+    edit(site, *list(OLD)[:5])
+    before = files(site)
+    at(site, 0)
+    remove(site, "old")
+    site.knarr(*printed(site))
+    assert files(site) == before
+    accept(site)
+
+
 @pytest.mark.slow
 def test_renames_before_a_pause_are_the_users_work(site):
     morning(site)
@@ -729,6 +750,15 @@ def copy_first(site):
     remove(site, "old")
 
 
+def copy_before_midnight(site):
+    """The other folder takes its daily snapshot between the copy and the removal."""
+    at(site, 1000)
+    make(site, OLD, "album")
+    at(site, 500)
+    stays_ok(site)
+    remove(site, "old")
+
+
 def copy_last(site):
     remove(site, "old")
     printed(site)
@@ -737,14 +767,14 @@ def copy_last(site):
     make(site, OLD, "album")
 
 
-@pytest.mark.parametrize("move", [move_at_once, copy_first, pytest.param(copy_last, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("move", [move_at_once, copy_first, *(pytest.param(move, marks=pytest.mark.slow) for move in (copy_before_midnight, copy_last))])
 def test_a_move_to_another_folder_is_no_loss_until_that_folder_loses_the_files(site, move):
     two_folders(site)
     move(site)
     stays_ok(site)
     restart(site)
     stays_ok(site)
-    at(site, 1800)
+    at(site, 400 if move is copy_before_midnight else 1800)
     shutil.rmtree(site.path("album/old"))
     words = printed(site)
     assert words[1] == site.path("album/old") and problems(site) == ["folder_lost_files"], words
