@@ -48,9 +48,9 @@ bursts_place(struct bursts *self, const struct damage *damage)
     const bool was_renamed =
         follows_renames(self, damage->at_ns) && damage->renamed_ns >= self->renames_start_ns;
     const uint64_t start_ns = was_renamed ? self->renames_start_ns : damage->at_ns;
+    const uint64_t edits_max = was_renamed ? BURST_EDITS_MAX : BURST_LARGE_FILES - 1;
     const bool follows_edits = (was_renamed || !damage->is_overwrite) && !latest->has_removal &&
-        latest->lost + latest->young < BURST_LARGE_FILES &&
-        start_ns >= latest->end_ns + AFTER_EDITS_NS;
+        latest->lost + latest->young <= edits_max && start_ns >= latest->end_ns + AFTER_EDITS_NS;
 
     if (follows_edits || damage->at_ns < latest->start_ns ||
         !goes_on(latest->start_ns, latest->end_ns, MAX(start_ns, latest->start_ns))) {

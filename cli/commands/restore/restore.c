@@ -267,16 +267,12 @@ is_whole_folder(const struct restore_command *self)
  * offer of the files that she had deleted before. Soon the same words ask for such an offer again.
  */
 static bool
-follows_recovery(const struct restore_command *self)
+follows_recovery(const struct restore_command *self, const struct message_folder *state)
 {
     constexpr uint64_t DAY_NS = UINT64_C(86'400'000'000'000);
     const struct restore_hints *hints = &self->result.hints;
 
-    if (!is_whole_folder(self) || options.at)
-        return false;
-    const struct message_folder *state = &self->options.folder->state;
-
-    return state->recovered_ns > 0 &&
+    return is_whole_folder(self) && !options.at && state->recovered_ns > 0 &&
         (hints->count == 0 || hints->at[0].at_ns < state->recovered_ns) &&
         (options.has_several || state->current_ns == 0 ||
             clock_wall_ns() < state->recovered_ns + DAY_NS);
@@ -406,7 +402,7 @@ restore(struct restore_command *self, struct period period)
         restore_run(&self->options, &self->result);
     else
         restore_all(self);
-    if (folder && follows_recovery(self)) {
+    if (folder && follows_recovery(self, &folder->state)) {
         restore_result_fini(&self->result);
         self->result.hints = (struct restore_hints){};
         self->lacks_nothing = restore_has_found_nothing(&self->result) && self->has_begun &&
