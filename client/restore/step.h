@@ -205,7 +205,7 @@ enum plan_action step_decide(struct step *);
 bool step_fetch(struct step *);
 /* The last resort for a file that does not fit beside the one that it replaces, in three parts. */
 bool step_lacks_room(const struct step *); /* and the user has given up the old content */
-bool step_can_read(struct step *);           /* the wanted version */
+bool step_can_read(struct step *);         /* the wanted version */
 bool step_vacate(struct step *);           /* remove the old file */
 void step_act(struct step *, enum plan_action);
 void step_attempt(struct step *); /* decide and act */
