@@ -147,7 +147,7 @@ def test_a_repair_names_the_files_that_it_cannot_bring_back_and_no_name_becomes_
     name = "note: knarr rm x"
     begin(site)
     for one in name, "missing", "fine":
-        site.write("viking://resources/" + one, "x", "--wait")
+        site.write("viking://resources/" + one, one, "--wait")  # equal contents would repair each other
         os.remove(site.path("b1/default/resources/" + one))
     rotten = site.path("data/viking/default/resources/" + name)
     before = os.stat(rotten)
