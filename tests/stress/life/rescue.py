@@ -7,8 +7,8 @@
     no content is gone         whatever the folder held before the undo is still there, set aside, or a version on a backup
     the alarm ends             by itself, if the backups had all lost contents. The user accepts only her own changes
 
-knarr cannot tell a slow attack from the day's work. So any content that a file has had that day will do, all work counts as later work,
-and a file that came that day and was then removed counts as a temporary one.
+knarr cannot tell a slow attack from the day's work. So any content that a file has had that day will do, even under the attacker's
+name for it. All work then counts as later work, and a file that came that day and was then removed counts as a temporary one.
 """
 
 import os
@@ -252,7 +252,7 @@ class Rescue:
 
     def faults(self, found):
         """Returns the kind of fault and the path for each victim that should be back, and is not."""
-        back = {content for path, content in found.items() if not path.endswith(LOCKED)}
+        back = {content for path, content in found.items() if self.twist == "slow" or not path.endswith(LOCKED)}
         return [(fault, path) for path in sorted(self.victims) if (fault := self.fault_of(path, found.get(path), back))]
 
     def check_work(self, path, found):
