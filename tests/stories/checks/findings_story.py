@@ -94,8 +94,8 @@ def test_damage_stays_a_finding_through_a_rename_and_a_scan_without_content(site
 def test_a_read_makes_a_finding_a_write_or_a_scan_ends_it(site):
     site.configure([backup("b1", site.path("b1"), excludes=[{"type": "FileExtensionPolicy", "extensions": ["tmp"]}])])
     site.start()
-    for name in "a.tmp", "b":
-        site.write(ROOT + name, "x")
+    site.write(ROOT + "a.tmp", "on no backup")
+    site.write(ROOT + "b", "x")
     site.in_sync()
     os.rename(at(site, PRIMARY, "a.tmp"), site.path("away"))
     edit(at(site, PRIMARY, "b"), b"mine")
