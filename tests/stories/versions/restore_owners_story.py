@@ -12,7 +12,7 @@ import subprocess
 import pytest
 
 from support import AT_WORKERS, LeftOut, content_of, has, metadata, needs_private_mounts, needs_root, same, until
-from support.folders import keeping, remove, stopped, watching
+from support.folders import folder, keeping, remove, start_watcher, stopped, watching
 from support.owners import DEFAULT, all_metadata, can, give, metadata_of, on_machine, set_acl
 from support.trees import make, serve
 from support.versions import moment, now
@@ -150,8 +150,12 @@ def test_an_undo_hands_over_no_file_that_only_begins_like_the_earlier_one(site):
     give(source(site, "eves"), EVE)
     give(source(site, "linked"), EVE)
     give(source(site, "bobs"), BOB, mode=0o600)
-    watching(site, {})
+    serve(site, keeping(site), knarr=folder(site, external=True))
+    watcher = start_watcher(site)
+    until(lambda: site.run("wait").returncode == 0, "the first copy")
     words = [source(site), "--at", moment(site), "--overwrite"]
+    watcher.terminate()  # so no backup gets the secret as eve's file
+    watcher.wait()
     os.rename(source(site, "bobs"), source(site, "eves"))
     remove(site, "linked")
     os.link(site.path("outside/roots"), source(site, "linked"))
