@@ -485,16 +485,22 @@ publish(struct step *self)
     return end_change(self, "written", self->swap.error);
 }
 
-/* The files of a directory with another owner than its parent are set aside within it (swap.h). */
+/*
+ * The files of a directory with another owner than its parent are set aside within it (swap.h). And
+ * after a kill, an old file may still have our temporary name.
+ * Test: a_kill_during_a_removal_keeps_no_later_directory, in restore_resume_story.py.
+ */
 static bool
 has_only_replaced_files(const struct step *self)
 {
     const int fd = nofollow_open(self->local.top_fd, self->local.below, O_PATH | O_DIRECTORY);
     DIR *stream = fd >= 0 ? local_open_listing(fd) : nullptr;
-    const char *first = local_next_name(stream);
-    const bool is_so = first && strcmp(first, INTERNAL_PREFIX) == 0 && !local_next_name(stream) &&
-        nofollow_stat(fd, SWAP_REPLACED, &(struct stat){});
+    bool is_so = stream;
 
+    for (const char *name; is_so && (name = local_next_name(stream));)
+        is_so = local_is_temporary(name) ||
+            (strcmp(name, INTERNAL_PREFIX) == 0 &&
+                nofollow_stat(fd, SWAP_REPLACED, &(struct stat){}));
     if (stream)
         closedir(stream);
     if (fd >= 0)

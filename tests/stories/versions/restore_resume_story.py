@@ -134,3 +134,14 @@ def test_if_an_attackers_new_files_fill_the_disk_the_printed_commands_finish(sit
             words = printed(restore(site, *words, code=1))
         restore(site, *words)
         same(tree(source(site)), {name.encode(): content for name, content in good.items()})
+
+
+def test_a_kill_during_a_removal_keeps_no_later_directory(site):
+    watching(site, {"stays": b"s"})
+    words = [source(site), "--at", moment(site), "--overwrite", "--delete"]
+    make(site, {"later/file": b"new"})
+    site.in_sync()
+    kill_at(site, "unlinkat", 2, *words)
+    same(len(glob.glob(source(site, "later/.knarr-tmp-*"))), 1)
+    restore(site, *words)
+    same(sorted(os.listdir(source(site))), [".knarr", "stays"])
