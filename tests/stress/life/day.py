@@ -268,9 +268,12 @@ def strike(day, attack, first, twist):
 
 
 def clean_up(day):
-    """The user deletes what the attacker has left, and what the undo has set aside."""
+    """The user deletes what the attacker has left, and what the undo has set aside. A good file gets its own name back."""
     shutil.rmtree(day.local(folder.TOP + "/.knarr"), ignore_errors=True)
-    for path in day.files():
-        if path.endswith((LOCKED, *NOTES)):
+    for path, content in day.files().items():
+        own_name = path.removesuffix(LOCKED)
+        if path != own_name and any(content == files.get(own_name) for files in day.states if path not in files):
+            day.rename(path, own_name)
+        elif path.endswith((LOCKED, *NOTES)):
             day.remove(path)
     day.settle()
