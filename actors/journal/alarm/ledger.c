@@ -205,7 +205,10 @@ blame_former_name(void *context, const struct catalog_loss *moved)
     return true;
 }
 
-/* Return true if a file has got its name during an attack. A second pass then hits only damage. */
+/*
+ * Return true if a file has got its name during an attack. A second pass then hits only damage. But
+ * a slow attack spans the day's work, so its first pass may hit a new photo that it has only renamed.
+ */
 static bool
 is_renamed_damage(const struct alarm_state *state, const struct catalog_loss *loss)
 {
@@ -213,7 +216,8 @@ is_renamed_damage(const struct alarm_state *state, const struct catalog_loss *lo
 
     return loss->is_young &&
         (renamed_ns >= state->bursts.latest.start_ns ||
-            (renamed_ns > state->undo_ns && renamed_ns <= state->until_ns + BURST_PAUSE_NS));
+            (state->slow_ns == 0 && renamed_ns > state->undo_ns &&
+                renamed_ns <= state->until_ns + BURST_PAUSE_NS));
 }
 
 void
