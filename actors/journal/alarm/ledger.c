@@ -271,6 +271,9 @@ alarm_add_loss(struct journal *journal, struct alarm *self, const struct catalog
     bool is_awaited = false;
 
     catalog_losses_at(journal->catalog, loss.row.path, find_awaited, &is_awaited);
+    if (loss.row.changed_ns > undo_ns) /* the attack may have renamed it first */
+        catalog_losses_with(journal->catalog, self->path, loss.row.hash, LOSS_REMOVED, find_awaited,
+            &is_awaited);
     if (state->lacks_ledger && !is_awaited && loss.row.size > 0 && digest_of(loss.row.hash) != 0 &&
         loss.lost_ns <= state->until_ns && is_lost_since(&loss, undo_ns))
         store(journal, self, loss, undo_ns);

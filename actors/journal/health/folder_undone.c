@@ -118,11 +118,10 @@ folder_undone_release(struct journal *self, const struct watched_folder *folder,
         return released;
     release_some(self, folder->path, m->held_replacements,
         (struct loss_span){ .begin_ns = loss.undo_ns, .end_ns = loss.end_ns }, &released);
+    loss.work_ns = MIN(loss.work_ns, loss.end_ns); /* we may have seen it settle hours later */
     if (!has_alarm && loss.work_ns <= loss.undo_ns + QUICK_LOSS_NS)
         release_some(self, folder->path, m->held_removals,
-            (struct loss_span){ .begin_ns = loss.undo_ns,
-                .end_ns = MIN(loss.work_ns, loss.end_ns) },
-            &released);
+            (struct loss_span){ .begin_ns = loss.undo_ns, .end_ns = loss.work_ns }, &released);
     if (!has_alarm && m->is_current)
         folder_records_note_settled(self, folder->path, nullptr);
     return released;

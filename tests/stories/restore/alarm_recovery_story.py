@@ -109,6 +109,23 @@ def test_the_undo_into_a_new_folder_leaves_nothing_to_accept(site, how, encrypts
     assert restores(reinstall(site)) == [["restore", site.path("photos")]]
 
 
+def test_hours_after_renames_and_overwrites_each_loss_counts_once_and_the_undo_leaves_nothing(site):
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    watch(site, start=lambda: clocks.start(site, "-3h"))
+    for name in PHOTOS:
+        os.rename(site.path("photos", name), site.path("photos", name + ".locked"))
+    site.in_sync()
+    attack(site, lambda site: overwrite(site, [name + ".locked" for name in PHOTOS] + ["note %d" % number for number in range(30)]))
+    clocks.set_clock(site, "+0")
+    undo, = restores(reinstall(site))
+    site.start()
+    await_ledger(site)
+    has(site.run("status").stdout.decode(), "30 files were removed or replaced")
+    site.knarr(*undo)
+    ends_with(site, ALL)
+
+
 def test_a_refilled_ledger_hides_no_missed_edit(site):
     watch(site)
     site.knarr("backup", "pause", "a")
