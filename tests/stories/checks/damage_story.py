@@ -25,8 +25,9 @@ class Read:
     """A read repairs its file, so each read has a file of its own."""
 
     def __init__(self, client, content, is_part):
-        self.client, self.content = client, content
+        self.client = client
         self.name = "%s-%d-%d.bin" % (client, len(content), is_part)
+        self.content = self.name.encode() + content[len(self.name):]  # equal contents would stand in for each other
         self.middle = len(content) // 2
         self.part = slice(self.middle - 10, self.middle + 10) if is_part else None
 
