@@ -385,11 +385,10 @@ catalog_brief_rows_after(struct catalog *self, uint64_t position, catalog_follow
     visit_brief_rows(self, catalog_begin(self, BRIEF_AFTER), position, each, context);
 }
 
-void
-catalog_brief_rows_below(struct catalog *self, const char *path, uint64_t position,
-    catalog_follow *each, void *context)
+static void
+visit_brief_rows_below(struct catalog *self, sqlite3_stmt *statement, const char *path,
+    uint64_t position, catalog_follow *each, void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, BRIEF_BELOW);
     struct catalog_range range;
 
     catalog_bind_below(statement, 2, &range, path, "");
@@ -397,24 +396,23 @@ catalog_brief_rows_below(struct catalog *self, const char *path, uint64_t positi
 }
 
 void
+catalog_brief_rows_below(struct catalog *self, const char *path, uint64_t position,
+    catalog_follow *each, void *context)
+{
+    visit_brief_rows_below(self, catalog_begin(self, BRIEF_BELOW), path, position, each, context);
+}
+
+void
 catalog_brief_files_since(struct catalog *self, const char *path, uint64_t after_ns,
     catalog_follow *each, void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, BRIEF_SINCE);
-    struct catalog_range range;
-
-    catalog_bind_below(statement, 2, &range, path, "");
-    visit_brief_rows(self, statement, after_ns, each, context);
+    visit_brief_rows_below(self, catalog_begin(self, BRIEF_SINCE), path, after_ns, each, context);
 }
 
 void
 catalog_tombstones(struct catalog *self, const char *below, catalog_follow *each, void *context)
 {
-    sqlite3_stmt *statement = catalog_begin(self, BRIEF_TOMBSTONES);
-    struct catalog_range range;
-
-    catalog_bind_below(statement, 2, &range, below, "");
-    visit_brief_rows(self, statement, 0, each, context);
+    visit_brief_rows_below(self, catalog_begin(self, BRIEF_TOMBSTONES), below, 0, each, context);
 }
 
 bool

@@ -243,9 +243,26 @@ note_present(void *context, const struct catalog_row *row)
     ledger_note_held(walk->journal, walk->alarm, row->hash);
 }
 
+/*
+ * If the backups name fewer losses than the alarm has counted, they may know the others by older names:
+ *
+ *     1. The disk is away, and the user renames an album. Then ransomware strikes.
+ *     2. The disk returns, and learns that the old names are gone, and what the attacker has left.
+ *     3. She reinstalls. Only the catalog knew of the rename, so the album looks deleted on purpose.
+ *
+ * Test: an_album_that_the_backup_knows_by_its_old_name_is_awaited, in alarm_recovery_story.py.
+ */
 void
-alarm_complete_ledger(struct journal *journal, struct alarm *self)
+alarm_complete_ledger(struct journal *journal, struct alarm *self, uint64_t point_ns)
 {
+    struct undo undo = alarm_undo(self);
+
+    if (self->awaited < alarm_lost_files(journal, self) && point_ns > 0 &&
+        point_ns < self->state.since_ns) {
+        undo.earlier_ns = point_ns;
+        alarm_raise(journal, self, undo, alarm_lost_files(journal, self));
+        return;
+    }
     catalog_rows(journal->catalog, self->path, "", SIZE_MAX, note_present,
         &(struct alarm_visit){ .journal = journal, .alarm = self });
     self->state.lacks_ledger = false;

@@ -95,7 +95,8 @@ const struct loss_plan *alarm_plan(struct journal *, struct alarm *);
 void alarm_raise(struct journal *, struct alarm *, struct undo, uint64_t lost_files);
 bool alarm_lacks_ledger(const struct alarm *);
 void alarm_add_loss(struct journal *, struct alarm *, const struct catalog_loss *);
-void alarm_complete_ledger(struct journal *, struct alarm *); /* what the folder has now is back */
+/* What the folder has now is back. If losses are missing, it asks for a refill from `point_ns` on. */
+void alarm_complete_ledger(struct journal *, struct alarm *, uint64_t point_ns);
 
 /*
  * Read the saved state of each folder that has none yet. That needs the catalog's keys, and must come

@@ -45,7 +45,7 @@ may_lack_files(struct journal *self, const struct watched_folder *folder)
 {
     if (folder_watcher_state(self, folder) == WATCHER_ALIVE && *folder->trouble &&
         (folder->code == HEALTH_FOLDER_UNREADABLE || folder->code == HEALTH_FOLDER_DIFFERS))
-        return true;
+        return !folder->lacks_only_damage;
     return !folder->has_compared && folder_awaits_watcher(self, folder);
 }
 
@@ -77,6 +77,10 @@ facts_of(struct journal *self, struct watched_folder *folder)
         facts.loss = alarm_plan(self, folder->alarm);
         facts.lacks_files = may_lack_files(self, folder);
         facts.has_later_work = facts.lacks_files && folder_has_later_work(self, folder);
+    }
+    if (folder->lacks_only_damage && facts.code == HEALTH_FOLDER_DIFFERS) {
+        facts.code = HEALTH_FOLDER_COMPARING; /* a plain restore would bring the damage back */
+        facts.trouble = facts.lost > 0 ? "" : UNDO_IS_COPIED;
     }
     facts.is_packaged = facts.is_silent && service_is_packaged(self->conf->file);
     if (facts.is_packaged)

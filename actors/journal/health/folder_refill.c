@@ -42,6 +42,7 @@ struct ledger_refill {
     struct undo undo; /* of the alarm that we work for */
     uint64_t request; /* 0: no question is open */
     uint64_t due_ms, delay_ms;
+    uint64_t point_ns;       /* a backup had every change up to this time before the first undo */
     char *after;             /* as in LIST_PAST; or NULL */
     char *path;              /* of the last change; or NULL */
     struct catalog_row next; /* that change, without its views */
@@ -95,7 +96,9 @@ was_lost(const struct ledger_refill *self, const struct message_item *version)
     const struct catalog_row *next = &self->next;
     const bool has_grown =
         version->chain != 0 && version->chain == self->next_chain && version->size < next->size;
-    const bool is_in_time = next->changed_ns + MINUTE_NS > first_undo_ns(self) &&
+    /* An undo that goes back to a point is no guess, so the minute before it does not count. */
+    const uint64_t margin_ns = first_undo_ns(self) == self->point_ns ? 0 : MINUTE_NS;
+    const bool is_in_time = next->changed_ns + margin_ns > first_undo_ns(self) &&
         next->changed_ns <= self->undo.ended_ns && row_since_ns(version) <= self->undo.ended_ns;
 
     return version->kind == PUT && version->hash.length == CONTENT_HASH_BYTES && is_in_time &&
@@ -142,15 +145,18 @@ folder_refill_drop(struct watched_folder *folder)
     folder->refill = nullptr;
 }
 
+/* Return true if a backup's history includes the time of the first undo. */
 static bool
-is_covered(struct view page)
+take_points(struct ledger_refill *self, struct view page)
 {
     struct message next;
+    bool is_covered = false;
 
-    while (page.length > 0 && message_next(&page, &next) && next.tag == PAST_BACKUP)
-        if (next.past_backup.covers)
-            return true;
-    return false;
+    while (page.length > 0 && message_next(&page, &next) && next.tag == PAST_BACKUP) {
+        is_covered |= next.past_backup.covers;
+        self->point_ns = MAX(self->point_ns, next.past_backup.point_ns);
+    }
+    return is_covered;
 }
 
 static void
@@ -183,7 +189,7 @@ take_answer(struct journal *journal, struct watched_folder *folder,
     struct ledger_refill *self = folder->refill;
 
     self->request = 0;
-    if (m->outcome != DONE || !is_covered(page)) {
+    if (m->outcome != DONE || !take_points(self, page)) {
         self->delay_ms = MIN(RETRY_MS + (2 * self->delay_ms), RETRY_MAX_MS);
         self->due_ms = clock_ms() + self->delay_ms;
         return;
@@ -195,8 +201,8 @@ take_answer(struct journal *journal, struct watched_folder *folder,
     if (m->more)
         return;
     end_path(journal, self, folder->alarm);
+    alarm_complete_ledger(journal, folder->alarm, self->point_ns);
     folder_refill_drop(folder);
-    alarm_complete_ledger(journal, folder->alarm);
     folder_review_alarm(journal, folder);
 }
 

@@ -52,7 +52,7 @@ folder_undone_follow(struct journal *self, struct watched_folder *folder)
         !folder_records_alarm(self, folder->path, &alarm))
         return;
     if (!folder_records_settled(self, folder->path, &packed, &settled) ||
-        settled.undo_ns != alarm.undo_ns || alarm.lost > settled.lost + EDITED_FILES)
+        alarm.undo_ns > settled.undo_ns || alarm.lost > settled.lost + EDITED_FILES)
         folder->is_losing = true;
     if (!folder->is_losing) {
         settled.end_ns = MAX(settled.end_ns, alarm.end_ns);
@@ -106,22 +106,28 @@ release_some(struct journal *self, const char *top, struct view held, struct los
 }
 
 struct bytes
-folder_undone_release(struct journal *self, const struct watched_folder *folder,
+folder_undone_release(struct journal *self, struct watched_folder *folder,
     const struct message_folder_report *m)
 {
     const bool has_alarm = alarm_lost_files(self, folder->alarm) > 0;
-    [[gnu::cleanup(bytes_free)]] struct bytes packed = {};
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = {}, removals = {};
     struct message_alarm loss;
     struct bytes released = {};
 
+    folder->lacks_only_damage = false;
+    folder->sheds_damage &= !m->is_idle && !m->is_current;
     if (!folder_records_settled(self, folder->path, &packed, &loss))
         return released;
     release_some(self, folder->path, m->held_replacements,
         (struct loss_span){ .begin_ns = loss.undo_ns, .end_ns = loss.end_ns }, &released);
     loss.work_ns = MIN(loss.work_ns, loss.end_ns); /* we may have seen it settle hours later */
-    if (!has_alarm && loss.work_ns <= loss.undo_ns + QUICK_LOSS_NS)
+    if (loss.work_ns <= loss.undo_ns + QUICK_LOSS_NS)
         release_some(self, folder->path, m->held_removals,
-            (struct loss_span){ .begin_ns = loss.undo_ns, .end_ns = loss.work_ns }, &released);
+            (struct loss_span){ .begin_ns = loss.undo_ns, .end_ns = loss.work_ns }, &removals);
+    folder->lacks_only_damage = removals.length > 0 && removals.length == m->held_removals.length;
+    folder->sheds_damage |= removals.length > 0;
+    if (!has_alarm)
+        bytes_add(&released, bytes_view(&removals));
     if (!has_alarm && m->is_current)
         folder_records_note_settled(self, folder->path, nullptr);
     return released;

@@ -10,6 +10,8 @@
 #include "conf/service.h"
 #include "transport/folder.h"
 
+#define UNDO_IS_COPIED "the undo is being copied"
+
 struct watched_folder {
     struct watched_folder *next;
     const struct conf_folder *conf;
@@ -18,6 +20,8 @@ struct watched_folder {
     struct alarm *alarm;
     struct ledger_refill *refill; /* while the alarm gets its ledger back; or NULL */
     bool is_losing;               /* the alarm's loss has not settled */
+    bool lacks_only_damage;       /* the held removals only wait for the alarm's end */
+    bool sheds_damage;            /* the copy has such files, so a snapshot would count them */
     struct {
         bool is_found;
         uint64_t search_ms; /* until then, that answer holds */
@@ -60,7 +64,7 @@ void folder_review_alarm(struct journal *, struct watched_folder *);
 void folder_undone_follow(struct journal *, struct watched_folder *);  /* after each review */
 bool folder_has_later_work(struct journal *, struct watched_folder *); /* than its alarm's loss */
 /* Return the held paths of the report that may change, as in FOLDER. The caller frees them. */
-struct bytes folder_undone_release(struct journal *, const struct watched_folder *,
+struct bytes folder_undone_release(struct journal *, struct watched_folder *,
     const struct message_folder_report *);
 
 /* folder_refill.c */

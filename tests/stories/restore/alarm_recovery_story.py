@@ -144,6 +144,31 @@ def test_a_refilled_ledger_hides_no_missed_edit(site):
     has(done.stderr.decode(), "0/0.jpg may have had a version")
 
 
+def test_an_album_that_the_backup_knows_by_its_old_name_is_awaited(site):
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs libfaketime")
+    watch(site, start=lambda: clocks.start(site, "-30m"))
+    site.knarr("backup", "pause", "a")
+    os.rename(site.path("photos/0"), site.path("photos/Rome"))
+    health.poll(site, lambda: site.run("stat", URI + "/Rome/0.jpg").returncode == 0, "the rename")
+    clocks.set_clock(site, "+0")
+    for name in set(files(site)) - set(LETTERS):
+        make(site, {name + ".locked": b"pay for " + name.encode()}, "photos")
+        os.remove(site.path("photos", name))
+    health.poll(site, lambda: has_alarm(site), "the alarm")
+    site.knarr("backup", "resume", "a")
+    site.in_sync()
+    undo, = restores(reinstall(site))
+    site.start()
+    site.run(*undo)
+    health.poll(site, lambda: "photos/0 --at" in site.run("status", "--check").stdout.decode(), "the album's command")
+    health.poll(site, lambda: {words[1] for words in restores(site.run("status", "--check").stdout.decode())} == {site.path("photos/0")},
+                "no command for the attacker's files")
+    site.knarr(*restores(site.run("status", "--check").stdout.decode())[0])
+    ends_with(site, ALL)
+    assert "locked" not in site.knarr("ls", "-r", URI)
+
+
 def test_later_work_comes_back_before_the_undo_which_leaves_other_directories_alone(site):
     watch(site, files={**{"volume/" + name: content for name, content in PHOTOS.items()}, **LETTERS})
     wanted = files(site)

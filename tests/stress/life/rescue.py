@@ -163,7 +163,6 @@ class Rescue:
                 user.follow(self.life, *words)
         if not self.outputs:
             self.life.fail("advice does not help", "the recovery prints no restore")
-        self.life.removed += len(self.victims)  # the attacker's files may come back, too, and then count
         self.life.meet_troubles()
 
     def undo(self):
@@ -179,21 +178,21 @@ class Rescue:
             poll(lambda: "down" not in self.real.states().values(), "the backups are back")
             self.run(words)
 
-    def lacks_attackers_files(self):
-        """After a reinstallation, the watcher may keep these on the server, and the status then advises to restore them, too."""
-        def is_held():
-            return any(problem["code"] in ALARMS for problem in user.problems(self.life))
+    def holds_attackers_files(self):
+        """After a reinstallation, the watcher keeps these on the server until the alarm has ended."""
+        def has_alarm():
+            return any(problem["code"] == "folder_lost_files" for problem in user.problems(self.life))
 
         if self.twist != "reinstalled":
             return False
         folder.await_watcher(self.life)
-        poll(lambda: folder.has_arrived(self.life) or is_held(), "the watcher compares the new folder")
+        poll(lambda: folder.has_arrived(self.life) or has_alarm(), "the watcher compares the new folder")
         return not folder.has_arrived(self.life)
 
     def restores(self):
         """Returns the commands that the status prints for what is left, except for the files that she has cleared out."""
         self.give_up_lost_files()
-        if not self.lacks_attackers_files():
+        if not self.holds_attackers_files():
             self.day.settle()
             self.real.site.in_sync()
         return [advice.words for advice in self.any_alarm() or () if advice.words[0] == "restore" and time_of(advice.words) != self.old_time]
@@ -219,9 +218,7 @@ class Rescue:
     # ---- the judgement ---------------------------------------------------------------------
 
     def is_backed_up(self, path):
-        """Has a backup got the file's last content, under any name? Only the catalog knows the names that a backup has missed."""
-        if self.twist == "reinstalled":
-            return self.is_unchanged(path)
+        """Has a backup got the file's last content, under any name?"""
         return self.before.get(path) in self.day.states[self.caught_up].values()
 
     def is_unchanged(self, path):
@@ -259,6 +256,8 @@ class Rescue:
         before, damaged = self.before.get(path), self.damaged.get(path)
         if found == damaged or (self.twist == "reinstalled" and found == before):
             return
+        if self.twist == "reinstalled" and damaged is None and any(found == files.get(path) for files in self.day.states[:self.caught_up + 1]):
+            return  # only the catalog could tell a removal from a rename that the backups have missed
         if damaged == before and self.twist != "slow" and not (before is None and self.is_doubted(path)):
             self.life.fail("earlier work is taken back", path)
         is_named = self.has_said(path + "; what it held") or self.twist == "restore_killed"  # perhaps just before that line
@@ -286,6 +285,8 @@ class Rescue:
             self.life.fail(*fault)
         for path in sorted({*self.before, *self.damaged, *found} - self.victims):
             self.check_work(path, found.get(path))
+        if self.twist == "reinstalled" and any(path.endswith(LOCKED) and path not in self.before for path in found):
+            self.life.fail("advice does not help", "the attacker's files are back")
         self.check_metadata(found)
         kept = {b"", *self.versions(), *(content_of(os.path.join(parent, name))
                                          for parent, _, names in os.walk(folder.local(self.life)) for name in names)}

@@ -99,6 +99,9 @@ REGRESSIONS = {
         "begin a plain; bad_day lock_then_rename+interrupted old connected calm 1",
     "the undo finds an album that was renamed while the backup was away": "begin a plain; bad_day remove_tree old away calm 1",
     "an alarm outlives a reinstallation": "begin a encrypted; bad_day overwrite old connected reinstalled 1",
+    "a reinstallation loses no album that was renamed while the backup lagged":
+        "begin a encrypted; bad_day rename_then_lock young behind reinstalled 204",
+    "and it brings back no temporary file from before the lag": "begin a plain; bad_day overwrite old behind reinstalled 10",
     "a slow attack after all renames loses no new picture": "begin a plain; bad_day lock_after_all_renames old connected slow 1",
     "a comparison meets the damaged copy of a removed file":
         "begin ab plain; write 1.txt 70000; damage b 1.txt flip; pause b; exclude b mail; remove 1.txt; exclude b work; mark",
