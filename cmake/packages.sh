@@ -30,7 +30,7 @@ packages_deb="dpkg-dev file"
 # The quick tests: a formatter, linters, an S3-compatible service, a .deb, and the Python client on Debian's own interpreter.
 packages_test="
     $packages_stories $packages_disks $packages_ceph
-    clang-format clang-tidy-22 shellcheck git binutils $packages_deb mandoc restic etcd-server
+    clang-format clang-tidy-22 shellcheck git binutils $packages_deb mandoc restic rsync etcd-server
     python3-zmq python3-msgpack python3-fsspec python3-pip python3-setuptools python3-wheel
 "
 

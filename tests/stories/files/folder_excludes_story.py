@@ -1,6 +1,8 @@
 """Lists of excludes, and what happens to the copy of a watched folder when its excludes change."""
 
 import os
+import random
+import subprocess
 
 from support import TIMEOUT_SECONDS, has, tree
 from support.folders import (MANY, await_finding, await_ok, check, folder, keeping, remove, rename, start_watcher, stopped,
@@ -128,6 +130,45 @@ def planned(site, top, *options):
     done = site.run("put", "-r", top, URI, "--dry-run", *options)
     assert done.returncode == 0, done.stderr
     return sorted(done.stdout.decode().splitlines()[:-1]), done.stderr.decode()
+
+
+def compare_with_rsync(site, names, patterns):
+    """Check that each pattern leaves the same files out as in rsync. Returns how many patterns leave some out, but not all."""
+    make(site, {name: b"" for name in names})
+    serve(site)
+    telling = 0
+    for pattern in patterns:
+        listed = subprocess.check_output(["rsync", "-rn8", "--out-format=%n", "--exclude", pattern, "source/", "nowhere/"], cwd=site.path("."))
+        kept = sorted(set(listed.decode().splitlines()) & set(names))
+        assert planned(site, "source", "--exclude", pattern)[0] == kept, pattern
+        telling += 0 < len(kept) < len(names)
+    return telling
+
+
+def test_wildcards_match_as_in_rsync(site):
+    names = ["ann/Downloads/a.iso", "ann/work/site/Downloads/b.pdf", "ann/.cache/x/y", "ann/cache", "Downloads/c", "a.iso",
+             "x[1", "x1", "x-", "x]", "x*", "xä", "src/a/b/c.o", "src/c.o", "src/a/cache/d"]
+    patterns = ["/*/Downloads/**", "*/Downloads/**", "**/Downloads", "/**/Downloads/", "**/Downloads/*.pdf", "Downloads/***",
+                "/Downloads/***", "cache/***", "cache/", "**/cache/", "src/**/*.o", "src/**.o", "src/*/**/c.o", "/src/*/*.o", "**.iso",
+                "ann/**/D*.pdf", "ann?cache", "ann[!a]cache", "ann/**/x?y", "a**b", "/*", "/**/", "*/", "**/*/*/*/*", "x?", "x??", "x[0-9]",
+                "x[!0-9]", "x[^]]", "x[]-]", "x[[:digit:][:punct:]]", "x[[:wrong:]]", "x[9-1]", "x[1", r"x\[*", r"x\*", r"x[\]]", "x*\\"]
+    assert compare_with_rsync(site, names, patterns) > 25
+
+
+def test_random_patterns_match_as_in_rsync(site):
+    chance = random.Random(134)
+    names = ["/".join([*chance.choices(["a", "b", "ab"], k=chance.randrange(5)), chance.choice(["aa", "ba", "c"])]) for _ in range(40)]
+    parts = ["a", "a", "b", "b", "/", "/", "/", "*", "*", "**", "**", "***", "?", "[ab]", "[!a]"]
+    patterns = {"".join(chance.choices(parts, k=chance.randrange(2, 8))) for _ in range(120)}
+    assert compare_with_rsync(site, sorted(set(names)), sorted(pattern for pattern in patterns if "//" not in pattern)) > 40
+
+
+def test_a_pattern_with_many_stars_is_quick(site):
+    name = "/".join(["a" * 100] * 8)
+    make(site, {name: b""})
+    serve(site)
+    for stars in "*", "**":
+        assert planned(site, "source", "--exclude", (stars + "a") * 60 + "b")[0] == [name]
 
 
 def test_a_path_as_an_exclude_becomes_a_pattern(site):
