@@ -58,6 +58,30 @@ real_openat(int dir, const char *path, int flags, mode_t mode)
     return open_beneath(dir, path, flags, mode);
 }
 
+/*
+ * Like pread(), but a large read that starts in a hole gets its zeros without the kernel, which would
+ * fill its cache with them. Such a read moves the file's position.
+ */
+static ssize_t
+real_pread(int fd, void *into, size_t bytes, off_t offset)
+{
+    struct stat found;
+    off_t data = offset;
+
+    if (bytes >= DISK_HOLE_BYTES && fstat(fd, &found) == 0 &&
+        found.st_blocks * 512 + DISK_HOLE_BYTES <= found.st_size) {
+        data = lseek(fd, offset, SEEK_DATA);
+        if (data < 0 && errno == ENXIO)
+            data = found.st_size;
+    }
+    if (data <= offset)
+        return pread(fd, into, bytes, offset);
+    if ((uint64_t) (data - offset) < bytes)
+        bytes = (size_t) (data - offset);
+    memset(into, 0, bytes);
+    return (ssize_t) bytes;
+}
+
 /* Copy one chunk through memory, for two files between which the kernel cannot copy. */
 static ssize_t
 copy_by_hand(int from, off_t *from_offset, int to, off_t *to_offset, size_t bytes)
@@ -332,7 +356,7 @@ real_list(int dir, void **stream, const char **name, unsigned char *type)
 const struct disk disk_real = {
     .openat = real_openat,
     .close = close,
-    .pread = pread,
+    .pread = real_pread,
     .pwrite = pwrite,
     .pwritev = pwritev,
     .copy = real_copy,

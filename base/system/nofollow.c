@@ -35,13 +35,50 @@ open_name_by_name(int directory, const char *path, int flags)
     return fd;
 }
 
+static int
+open_below(int directory, const char *path, int flags)
+{
+    const int fd = disk->openat(directory, path, flags, 0600);
+
+    return fd < 0 && errno == ENOSYS ? open_name_by_name(directory, path, flags) : fd;
+}
+
+static int
+open_through_links(int directory, const char *path, int flags)
+{
+    return openat(directory, path, flags | O_CLOEXEC);
+}
+
+static int
+open_without_trace(typeof(open_below) *opener, int directory, const char *path, int flags)
+{
+    const bool only_reads = (flags & (O_ACCMODE | O_PATH | O_CREAT)) == O_RDONLY;
+    const int fd = opener(directory, path, only_reads ? flags | O_NOATIME : flags);
+
+    return fd < 0 && errno == EPERM && only_reads ? opener(directory, path, flags) : fd;
+}
+
 int
 nofollow_open(int directory, const char *path, int flags)
 {
-    const char *name = *path ? path : ".";
-    const int fd = disk->openat(directory, name, flags, 0600);
+    return open_without_trace(open_below, directory, *path ? path : ".", flags);
+}
 
-    return fd < 0 && errno == ENOSYS ? open_name_by_name(directory, name, flags) : fd;
+int
+nofollow_open_typed(const char *path, int flags)
+{
+    return open_without_trace(open_through_links, AT_FDCWD, path, flags);
+}
+
+DIR *
+nofollow_list_typed(const char *path)
+{
+    const int fd = nofollow_open_typed(path, O_RDONLY | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? fdopendir(fd) : nullptr;
+
+    if (!stream && fd >= 0)
+        close(fd);
+    return stream;
 }
 
 /*

@@ -7,8 +7,12 @@
  * Any name in such a tree can become a symbolic link between a listing and the read. So these
  * functions start at the descriptor of the tree's top, and follow no link in any part of the path.
  * A path is relative and has no "..". A failure is -1 or false, with errno.
+ *
+ * Reading through these descriptors keeps the access time, if the kernel lets us: it does for the owner,
+ * and with CAP_FOWNER.
  */
 
+#include <dirent.h>
 #include <stdbool.h>
 #include <sys/stat.h>
 
@@ -17,6 +21,10 @@ int nofollow_open(int directory, const char *path, int flags);
 
 /* Open a regular file for reading. Never waits for the writer of a pipe. */
 int nofollow_open_file(int directory, const char *path);
+
+/* Open a path that the user has typed for reading. These two do follow links. */
+int nofollow_open_typed(const char *path, int flags);
+DIR *nofollow_list_typed(const char *path);
 
 /* Like lstat(). A link in place of a parent is ENOTDIR. */
 bool nofollow_stat(int directory, const char *path, struct stat *);

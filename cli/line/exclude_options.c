@@ -5,6 +5,7 @@
 #include "base/names/patterns.h"
 #include "base/names/shell.h"
 #include "base/names/utf8.h"
+#include "base/system/nofollow.h"
 #include "conf/places.h"
 
 #include <dirent.h>
@@ -259,8 +260,7 @@ search_directory(struct search *self, int take_fd, const char *prefix)
         path = memory_print("%s%s%s", prefix, *prefix ? "/" : "", entry->d_name);
         if (!note_matches(self, path, is_directory) && is_directory && self->unmatched > 0 &&
             strlen(path) < PATH_MAX)
-            search_directory(self,
-                openat(take_fd, entry->d_name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC),
+            search_directory(self, nofollow_open(take_fd, entry->d_name, O_RDONLY | O_DIRECTORY),
                 path);
         free(path);
     }
@@ -328,7 +328,7 @@ settle(const struct exclude *one)
 static bool
 make_patterns(const char *directory)
 {
-    const int fd = directory ? open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    const int fd = directory ? nofollow_open_typed(directory, O_RDONLY | O_DIRECTORY) : -1;
     struct stat top;
     const bool has_top = fd >= 0 && fstat(fd, &top) == 0;
     struct search search = { .excludes = memory_new(PATTERNS_MAX * sizeof *search.excludes) };

@@ -1,6 +1,7 @@
 #include "client/mirror/local_source.h"
 
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -96,7 +97,7 @@ bool
 source_open(struct local_source *self, const char *name)
 {
     return source_init(self, name,
-        strcmp(name, "-") == 0 ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC));
+        strcmp(name, "-") == 0 ? STDIN_FILENO : nofollow_open_typed(name, O_RDONLY));
 }
 
 bool
@@ -110,6 +111,8 @@ source_close(struct local_source *self)
 {
     if (self->fd != STDIN_FILENO)
         close(self->fd);
+    else if (self->sum) /* the shell may share the position */
+        lseek(self->fd, self->offset, SEEK_SET);
     self->fd = STDIN_FILENO;
     XXH3_freeState(self->sum);
     self->sum = NULL;
@@ -131,7 +134,7 @@ reads_the_same(const struct local_source *self)
     bool is_same;
 
     for (off_t at = self->start; at < self->offset && got > 0; at += got) {
-        got = pread(self->fd, bytes, block_of((uint64_t) (self->offset - at)), at);
+        got = disk->pread(self->fd, bytes, block_of((uint64_t) (self->offset - at)), at);
         XXH3_64bits_update(sum, bytes, got > 0 ? (size_t) got : 0);
     }
     is_same = XXH3_64bits_digest(sum) == XXH3_64bits_digest(self->sum);
@@ -164,7 +167,8 @@ read_next(struct local_source *self, void *into, size_t capacity)
     ssize_t got;
 
     do {
-        got = read(self->fd, into, capacity);
+        got = self->sum ? disk->pread(self->fd, into, capacity, self->offset)
+                        : read(self->fd, into, capacity);
     } while (got < 0 && errno == EINTR);
     if (got < 0) {
         self->error = errno;
@@ -224,7 +228,7 @@ source_read_small(struct local_source *self, size_t *length)
 static void
 start_again(struct local_source *self)
 {
-    self->offset = lseek(self->fd, self->start, SEEK_SET);
+    self->offset = self->start;
     self->is_torn = false;
     content_hash_free(&self->hash);
     XXH3_64bits_reset(self->sum);
@@ -307,10 +311,8 @@ source_starts_with(struct local_source *self, uint64_t size, const char *hash)
 static bool
 has_hole_after(const struct local_source *self, uint64_t offset)
 {
-    const off_t position = lseek(self->fd, 0, SEEK_CUR);
     const off_t hole = lseek(self->fd, (off_t) offset, SEEK_HOLE);
 
-    lseek(self->fd, position, SEEK_SET);
     return hole >= 0 && (uint64_t) hole < self->size;
 }
 

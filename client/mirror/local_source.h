@@ -5,8 +5,8 @@
  * local_source - reads a local file or standard input, and uploads it. The commands and the copy of
  * a tree use it.
  *
- * The user's own files may be pipes and are not part of the storage, so plain system calls read
- * them, not base/disk.
+ * A regular file is read through base/disk, which skips its holes. Anything else may be a pipe, and
+ * gets a plain read().
  *
  * Another program may write to a regular file during the read. Unless local_stamp() shows that the
  * file is unchanged, a second read must give the same bytes. Else the upload ends before its last

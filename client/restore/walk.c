@@ -112,6 +112,39 @@ report_unreadable(const struct walk *self, const char *path, int error)
     knarr_result_clear(&result);
 }
 
+static int
+by_name(const void *a, const void *b)
+{
+    return strcmp((*(struct dirent *const *) a)->d_name, (*(struct dirent *const *) b)->d_name);
+}
+
+/* Like scandirat() with alphasort(), but keeps the directory's access time. */
+static int
+scan_directory(int fd, struct dirent ***names)
+{
+    DIR *stream = local_open_listing(fd);
+    const struct dirent *entry;
+    struct bytes list = {};
+    int count = 0, error;
+
+    if (!stream)
+        return -1;
+    for (errno = 0; (entry = readdir(stream)); errno = 0, count++) {
+        struct dirent *copy = memory_copy(entry, entry->d_reclen);
+
+        bytes_add(&list, (struct view){ (const char *) &copy, sizeof(struct dirent *) });
+    }
+    error = errno;
+    closedir(stream);
+    *names = (struct dirent **) list.at;
+    for (; error != 0 && count > 0; count--)
+        free((*names)[count - 1]);
+    if (count > 0)
+        qsort((void *) *names, (size_t) count, sizeof(struct dirent *), by_name);
+    errno = error;
+    return error == 0 ? count : -1;
+}
+
 static void
 list_directory(struct walk *self, struct target_entry directory)
 {
@@ -119,7 +152,7 @@ list_directory(struct walk *self, struct target_entry directory)
     const int fd = nofollow_open(self->restore->folder.top_fd,
         restore_below_top(self->restore, path), O_RDONLY | O_DIRECTORY);
     struct dirent **names = nullptr;
-    const int count = fd < 0 ? -1 : scandirat(fd, ".", &names, nullptr, alphasort);
+    const int count = fd < 0 ? -1 : scan_directory(fd, &names);
 
     if (count < 0)
         report_unreadable(self, path, errno);

@@ -274,7 +274,7 @@ local_is_alias(const char *path)
 {
     const char *name = local_name(path);
     char *parent = memory_print("%.*s.", (int) (name - path), path);
-    DIR *stream = places_exists(path) ? opendir(parent) : NULL;
+    DIR *stream = places_exists(path) ? nofollow_list_typed(parent) : NULL;
     const struct dirent *entry;
     bool is_alias;
 

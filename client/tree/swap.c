@@ -32,8 +32,8 @@ hash_file(struct content_hash *sum, struct tree_file file, uint64_t size, struct
     if (fd < 0)
         return false;
     fstat(fd, found);
-    for (ssize_t got; size > 0; size -= (uint64_t) got) {
-        got = read(fd, block, MIN(size, sizeof block));
+    for (off_t at = 0, got; size > 0; size -= (uint64_t) got, at += got) {
+        got = disk->pread(fd, block, MIN(size, sizeof block), at);
         if (got <= 0)
             break;
         content_hash_add(sum, block, (size_t) got);

@@ -9,6 +9,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/system/nofollow.h"
 #include "cli/commands/doctor/doctor_checks.h"
 #include "conf/places.h"
 
@@ -18,7 +19,7 @@
 static bool
 is_empty_or_missing(const char *path)
 {
-    DIR *stream = opendir(path);
+    DIR *stream = nofollow_list_typed(path);
     bool is_empty = stream || errno == ENOENT;
 
     for (const struct dirent *entry; stream && is_empty && (entry = readdir(stream));)

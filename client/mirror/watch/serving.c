@@ -14,6 +14,7 @@
 #include "client/mirror/watch/watcher.h"
 
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/system/nofollow.h"
@@ -166,7 +167,7 @@ read_open(struct servant *self, int fd, const char *path, const struct message_f
         return report_set(&self->report, RETRY, CAUSE_CONFLICT,
             "the folder's file has other bytes than knarr has recorded");
     if (is_wanted(&found, m))
-        got = pread(fd, bytes_more(&self->piece, length + 1), length, (off_t) m->offset);
+        got = disk_read_all(fd, bytes_more(&self->piece, length + 1), length, (off_t) m->offset);
     if (got < 0)
         return report_errno(&self->report, errno, "the folder's file cannot be read");
     if (fstat(fd, &found) == 0 && is_wanted(&found, m) && (size_t) got == length) {

@@ -198,7 +198,7 @@ sources_find_renamed_top(struct watcher *self)
 {
     const uint64_t baseline = source_at(self, "")->baseline;
     char *parent = view_dup(path_parent(view_of(self->top))), *found = NULL;
-    DIR *stream = baseline != 0 ? opendir(parent) : NULL;
+    DIR *stream = baseline != 0 ? nofollow_list_typed(parent) : NULL;
 
     for (const struct dirent *entry; stream && !found && (entry = readdir(stream));) {
         const int fd =
@@ -220,7 +220,7 @@ sources_top_is_bare(struct watcher *self)
 {
     const struct source *top = source_at(self, "");
     const bool is_other = top->baseline != 0 && top->baseline != top->present;
-    DIR *stream = is_other ? opendir(self->top) : NULL;
+    DIR *stream = is_other ? nofollow_list_typed(self->top) : NULL;
     bool is_bare = stream;
 
     for (const struct dirent *entry; is_bare && (entry = readdir(stream));)

@@ -1126,6 +1126,44 @@ def test_a_rename_that_nobody_saw_names_the_lack_of_space_for_its_second_copy(si
         site.stop()
 
 
+def test_the_holes_of_a_changed_file_are_not_read(site):
+    def bytes_read():
+        return sum(int(content_of("/proc/%s/io" % pid).split()[1]) for pid in [site.servers[-1].pid, *children(site)])
+
+    watching(site, {"lastlog": b"root"})
+    os.truncate(site.path("source/lastlog"), 32 * MIB)
+    if os.stat(site.path("source/lastlog")).st_blocks * 512 > MIB:
+        raise LeftOut("needs a file system with holes")
+    is_exact(site)
+    before = bytes_read()
+    with open(site.path("source/lastlog"), "r+b") as file:
+        file.seek(17 * MIB - 1)
+        file.write(b"ann")
+    is_exact(site)
+    assert bytes_read() - before < 8 * MIB
+
+
+def test_reading_leaves_access_times_alone(site):
+    def mark_unread():
+        for path in paths:
+            os.utime(path, ns=(10**18, os.stat(path).st_mtime_ns))
+
+    make(site, {"mail/inbox": b"From bob", "mail/archive": os.urandom(9 * MIB)})
+    paths = [site.path("source", name) for name in ("", "mail", "mail/inbox", "mail/archive")]
+    mark_unread()
+    content_of(paths[2])
+    if os.stat(paths[2]).st_atime_ns == 10**18:
+        raise LeftOut("needs a file system with access times")
+    mark_unread()
+    serve(site, keeping(site))
+    site.knarr("put", "source/mail/inbox", "one")
+    site.knarr("put", "-r", "source", "all")
+    site.knarr("folder", "add", "source", URI, "--exclude", "*.tmp")
+    site.in_sync()
+    site.knarr("restore", "source", "--at", "0s", "--dry-run")
+    assert {path: os.stat(path).st_atime_ns for path in paths} == dict.fromkeys(paths, 10**18)
+
+
 @pytest.mark.slow
 def test_a_file_that_grows_by_a_hole_takes_no_more_space(site):
     watching(site, {"image": os.urandom(2 * MIB)})
