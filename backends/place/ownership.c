@@ -115,12 +115,28 @@ ownership_is_from_before_recovery(const struct marker *primary, const struct mar
     return known && known->until > 0 && last->until == 0;
 }
 
-/* A recovery hands the id on to the new disk. */
+/* Return true if a recovery has cut off the last run that both markers have, but not in `found`. */
+static bool
+has_missed_recovery(const struct marker *primary, const struct marker *found)
+{
+    for (size_t i = found->run_count; i-- > 0;) {
+        const struct server_run *known = marker_find_run(primary, found->runs[i].id);
+
+        if (known)
+            return known->until > 0 && found->runs[i].until == 0;
+    }
+    return false;
+}
+
+/*
+ * A recovery hands the id on to the new disk. The old disk may have further runs since, because
+ * `backup accept` starts its server for a moment, to replay its journal.
+ */
 bool
 ownership_is_primary(const struct marker *primary, const struct marker *found)
 {
     return found->id[0] && strcmp(found->id, primary->id) == 0 &&
-        !ownership_is_from_before_recovery(primary, found);
+        !has_missed_recovery(primary, found);
 }
 
 /*

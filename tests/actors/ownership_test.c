@@ -122,6 +122,25 @@ a_start_without_changes_does_not_count(void)
     check(strstr(report.text, "another server wrote"));
 }
 
+static void
+a_replaced_disk_is_not_the_primary_even_after_a_replay(void)
+{
+    struct marker primary = { .id = PRIMARY }, old = { .id = PRIMARY };
+
+    add_runs(&primary, "1,2,3");
+    primary.runs[1].until = 25;
+    add_runs(&old, "1,2");
+    check(!ownership_is_primary(&primary, &old));
+    add_runs(&old, "7");
+    check(!ownership_is_primary(&primary, &old));
+
+    struct marker copy = primary;
+
+    check(ownership_is_primary(&primary, &copy));
+    add_runs(&copy, "7");
+    check(ownership_is_primary(&primary, &copy));
+}
+
 /* ---- the primary ----------------------------------------------------------------------------- */
 
 static void
@@ -185,6 +204,8 @@ static const struct test tests[] = {
     { "the marker decides whether a backup may use a place",
         the_marker_decides_whether_a_backup_may_use_a_place },
     { "a start without changes does not count", a_start_without_changes_does_not_count },
+    { "a replaced disk is not the primary, even after a replay",
+        a_replaced_disk_is_not_the_primary_even_after_a_replay },
     { "the primary's marker decides how the server starts",
         the_primarys_marker_decides_how_the_server_starts },
 };
