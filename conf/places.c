@@ -3,6 +3,7 @@
 #include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/names/path.h"
+#include "base/system/rights.h"
 #include <dirent.h>
 #include <errno.h>
 #include <pwd.h>
@@ -58,6 +59,20 @@ resolved_path_fini(struct resolved_path *self)
     free(self->name);
     free(self->mounted);
     *self = (struct resolved_path){ .name = NULL };
+}
+
+bool
+places_is_public(const char *directory)
+{
+    AUTO_FREE char *name = realpath(directory, nullptr);
+    [[gnu::cleanup(mounts_free)]] struct mounts mounts = {};
+
+    if (!name || !rights_are_public(name, S_IXOTH))
+        return false;
+    mounts_read(&mounts);
+    const struct mount *mount = mounts_find(&mounts, name);
+
+    return !mount || !mount->is_private;
 }
 
 static enum relation
@@ -120,6 +135,7 @@ mounts_read(struct mounts *self)
             .root = memory_copy(root, strlen(root)),
             .point = memory_copy(point, strlen(point)),
             .type = memory_copy(type, strlen(type)),
+            .is_private = strstr(separator, ",user_id=") && !strstr(separator, ",allow_other"),
         };
     }
     if (table)

@@ -43,6 +43,12 @@ enum relation resolved_path_compare(const struct resolved_path *, const struct r
 bool resolved_path_shares_disk(const struct resolved_path *, const struct resolved_path *);
 
 /*
+ * Return true if other users can pass through all directories down to this one, and its mount lets
+ * them in. This accesses the directory's file system.
+ */
+bool places_is_public(const char *directory);
+
+/*
  * Return the absolute path for a path in a configuration, on the heap. "~" and "~user" are home
  * directories. Relative paths start at the working directory. NULL if the home directory does not
  * exist.
@@ -76,6 +82,7 @@ struct mount {
     char *root;   /* the mounted directory of the file system */
     char *point;  /* the mount point */
     char *type;   /* "ext4", "fuse.mergerfs" */
+    bool is_private; /* FUSE without allow_other admits one user, whatever its modes say */
 };
 
 struct mounts {

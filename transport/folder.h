@@ -20,6 +20,7 @@ enum folder_order {
     FOLDER_FLUSH,            /* send all changes now */
     FOLDER_ACCEPT,           /* carry out the removals and overwrites that wait for the operator */
     FOLDER_CONFIRM_EXCLUDES, /* the operator agrees to the present excludes */
+    FOLDER_FORGET,           /* a recovered copy needs no watcher */
     FOLDER_ORDERS
 };
 /*

@@ -75,6 +75,8 @@ struct bytes journal_folder_record(struct catalog *); /* packed, or empty. The c
 void journal_note_folder_record(struct catalog *, const struct folder_record *, struct view alarms);
 /* Return those alarms that no start has raised yet. The caller frees them. */
 struct bytes journal_unclaimed_alarms(struct catalog *);
+/* A recovery has brought back the copies of these FOLDER_HOMEs, and the settings lack their folders. */
+void journal_note_unwatched_copies(struct catalog *, struct view homes);
 /* Return true if the folder has a file from after its loss. This may read all its rows. */
 bool journal_has_later_work(struct catalog *, const struct message_alarm *);
 

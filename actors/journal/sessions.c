@@ -59,7 +59,7 @@ on_follow(void *arg, struct envelope *envelope)
     if (feed_note_place(self, b, m->place))
         holders_change_disk(self, b);
     feed_begin_session(self, b, m);
-    feed_examine_disk(self, b, m->place);
+    feed_examine_disk(self, b, m);
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */

@@ -1,5 +1,6 @@
 /*
- * folder_alarms - finds the alarms that nobody had answered, and leaves them for the next start.
+ * folder_alarms - finds the alarms that nobody had answered, and the folders that the settings lack. It
+ * leaves both for the next start.
  *
  * The catalog and each backup may have a record (actors/manifest/folder_record.h). The newest one decides,
  * so the alarm on a disk that was unplugged before the answer does not come back. If we add the changes
@@ -12,8 +13,10 @@
 #include "actors/encryption/mac.h"
 #include "actors/journal/notes.h"
 #include "actors/manifest/folder_record.h"
+#include "base/attributes.h"
 #include "base/cleanup.h"
 #include "base/names/moment.h"
+#include "base/names/path.h"
 #include "base/names/shell.h"
 
 /* A record from before the encryption has no MAC. With --at, an intruder may have changed the key. */
@@ -95,6 +98,48 @@ add_alarms(struct recovery_run *self, struct view alarms, struct bytes *raised)
     }
 }
 
+/* ---- copies without a watcher -------------------------------------------------------------- */
+
+static void
+add_if_top(void *homes, const struct catalog_row *row)
+{
+    AUTO_FREE char *attributes = row->kind == MKDIR ? view_dup(row->attributes) : nullptr;
+
+    if (attributes && attributes_get(attributes, METADATA_PREFIX "usual-owner").length > 0)
+        message_append(
+            &(struct message){ .tag = FOLDER_HOME, .folder_home = { .path = view_of(row->path) } }, homes);
+}
+
+static bool
+is_watched(const struct conf *conf, struct view copy)
+{
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (path_is_under(copy, view_of(conf->folders[i].target)))
+            return true;
+    return false;
+}
+
+/*
+ * Note the folders' copies that the settings lack. Backups of 1.2 have no record, but its watchers
+ * stored a folder's usual owner with the top of the copy, and nowhere else.
+ */
+static void
+note_unwatched_copies(const struct conf *conf, struct catalog *catalog,
+    const struct folder_record *record)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes homes = {}, unwatched = {};
+    struct message_folder_home home;
+
+    bytes_add(&homes, record->homes);
+    if (record->head.made_ns == 0 && conf->folder_count == 0)
+        catalog_rows(catalog, "/", "", INT64_MAX, add_if_top, &homes);
+    for (struct view rest = bytes_view(&homes); packed_homes_next(&rest, &home);)
+        if (!is_watched(conf, home.path))
+            message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home },
+                &unwatched);
+    journal_note_unwatched_copies(catalog, bytes_view(&unwatched));
+}
+
 void
 alarms_conclude(struct recovery_run *self)
 {
@@ -116,4 +161,6 @@ alarms_conclude(struct recovery_run *self)
         add_alarms(self, stored.alarms, &raised);
     if (catalog && run_writes(self) && newest.head.made_ns > 0)
         journal_note_folder_record(catalog, &newest, bytes_view(&raised));
+    if (catalog && run_writes(self))
+        note_unwatched_copies(self->conf, catalog, &newest);
 }

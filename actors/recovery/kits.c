@@ -231,7 +231,8 @@ check_key_copy(struct recovery_run *self)
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count && kit_keys(self->conf); i++)
         check_disks(self, &self->sources[i]);
     self->summary.has_right_key_copy = self->summary.counts[NOTE_KEY_COPY] == 0;
-    if (self->summary.has_right_key_copy && self->kit_count > 0 &&
+    /* A disk that is away with an earlier key must not keep the status from ever being OK. */
+    if (self->key_copy == kit_key_id(self->conf) && self->kit_count > 0 &&
         kit_note_key_copy(self->conf, &report) != DONE)
         summary_note(self, NOTE_KEY_ADVICE, NULL, report.text);
 }

@@ -262,7 +262,7 @@ on_folders(void *arg, struct envelope *envelope)
         return;
     if (m->order >= FOLDER_ORDERS)
         request_answer(r,
-            report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "FOLDERS: order is 0 to 3"),
+            report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT, "FOLDERS: order is 0 to 4"),
             &report);
     else if (m->order >= FOLDER_ACCEPT && !sender_is_owner(envelope))
         request_answer(r,

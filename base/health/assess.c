@@ -1,6 +1,7 @@
 #include "base/health/assess.h"
 
 #include "base/bytes.h"
+#include "base/cleanup.h"
 #include "base/health/conditions.h"
 #include "base/health/left_out.h"
 #include "base/health/loss.h"
@@ -389,6 +390,9 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
     if (backup->shares_disk)
         add(health, HEALTH_SAME_DISK, backup->name, NULL, "backup '%s' is on the primary's disk",
             backup->name);
+    if (backup->is_exposed)
+        add(health, HEALTH_BACKUP_EXPOSED, backup->name, nullptr,
+            "backup '%s' is not encrypted, and is open to every user", backup->name);
     if (backup->is_in_cloud_mount)
         add(health, HEALTH_CLOUD_MOUNT, backup->name, NULL, "backup '%s' " CLOUD_MOUNT_TROUBLE,
             backup->name);
@@ -448,7 +452,11 @@ assess_backups(const struct health_facts *facts, struct health *health)
         add(health, HEALTH_QUORUM_REDUCED, "", NULL,
             "sync writes wait for fewer backups than configured, because a backup in memory does "
             "not count");
-    if (facts->only_key && health->backups > 0)
+    if (facts->only_key && health->backups > 0 && facts->has_encryption)
+        add(health, HEALTH_ENCRYPTION_KEY_NOT_COPIED, "", nullptr,
+            "the root key %s has no tested copy, and no encrypted backup can be read without it",
+            facts->only_key);
+    else if (facts->only_key && health->backups > 0)
         add(health, HEALTH_KEY_NOT_COPIED, "", NULL,
             "the root key %s has no tested copy, and a new machine needs that key",
             facts->only_key);
@@ -722,6 +730,9 @@ assess_folder(const struct folder_facts *folder, struct health *health)
         add_for_folder(health, folder, HEALTH_FOLDER_WITHOUT_VERSIONS, remedy_for_versions(folder),
             "no backup keeps versions of %s%s", is_all ? "its files" : "files such as ",
             is_all ? "" : files);
+    if (folder->shares_disk)
+        add_for_folder(health, folder, HEALTH_FOLDER_SAME_DISK, nullptr,
+            "it has no second copy, and is on the same disk as all its backups");
     if (folder->only_copies.count > 0)
         add_for_folder(health, folder, HEALTH_FOLDER_ONLY_COPY, NULL,
             "%" PRIu64 " large %s on no backup yet%s %.1000s", folder->only_copies.count,
@@ -742,6 +753,16 @@ assess_unwatched_alarm(const struct health_facts *facts, struct health *health)
                          ". The status then shows how to undo the loss, or to accept it",
                 shell_word(uri).text),
             "it had lost many files before the recovery, and is not watched now");
+}
+
+static void
+assess_unwatched_copies(const char *uris, struct health *health)
+{
+    AUTO_FREE char *lines = memory_print("%s", uris ? uris : "");
+
+    for (char *rest = lines, *uri; (uri = strsep(&rest, "\n")) && *uri;)
+        add(health, HEALTH_FOLDER_UNWATCHED, uri, nullptr,
+            "%.1000s is the copy of a folder that has not been watched since the recovery", uri);
 }
 
 static void
@@ -773,6 +794,7 @@ health_assess(const struct health_facts *facts)
         assess_excludes(&facts->folders[i], i, &health);
     }
     assess_unwatched_alarm(facts, &health);
+    assess_unwatched_copies(facts->unwatched_copies, &health);
     for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */
         assess_place(&facts->places[i], &health);
     assess_snapshots(facts, &health);

@@ -71,6 +71,7 @@ struct backup_facts {
     bool is_incomplete; /* a backup that is not filled yet; a standby that cannot lead */
     bool is_ahead;      /* a standby with acknowledged changes that the leader lacks */
     bool shares_disk;   /* with the primary */
+    bool is_exposed;    /* its files are plain, and every user can enter its directory */
     bool is_in_cloud_mount, is_at_worker;
     /* After a recovery, every file is pending until it is compared, although the backup may have it. */
     bool awaits_comparison;
@@ -115,6 +116,7 @@ struct folder_facts {
     const char *without_versions;
     const char *backup; /* that gets these files; or NULL */
     bool is_at_worker;  /* that backup is at a worker */
+    bool shares_disk;   /* with all its backups, and has no second copy */
 };
 
 /* What is wrong with the programs that one server runs, as in the message SERVICE_STATE. */
@@ -159,6 +161,7 @@ struct health_facts {
     const struct backup_facts *backups;
     size_t backup_count;
     const char *only_key;   /* the file of a root key without a tested copy */
+    bool has_encryption;    /* files need that key */
     const char *excluded;   /* the URI of a file that every backup excludes */
     const char *unguarded;  /* of such a file that has a placeholder, but no folder any more */
     uint64_t required_acks; /* from backups, for each write */
@@ -174,6 +177,7 @@ struct health_facts {
     const struct folder_facts *folders;
     size_t folder_count;
     const char *unwatched_alarm; /* the URI of a copy whose folder the settings lack; or NULL */
+    const char *unwatched_copies; /* the URIs of such copies without an alarm, a line each */
     /* The program that takes snapshots of OpenViking's index does not report. */
     bool are_snapshots_silent;
     const char *snapshot_failure; /* or "" */

@@ -191,6 +191,7 @@ feeds_close(struct journal *self)
     bytes_free(&self->feeds->kit.sealed);
     bytes_free(&self->feeds->folder_record.packed);
     bytes_free(&self->feeds->folder_record.unclaimed);
+    bytes_free(&self->feeds->folder_record.unwatched);
     free(self->feeds);
 }
 

@@ -55,13 +55,14 @@ feeds_check_promoted(struct journal *self, struct report *report)
 
 /* Each session may find another disk mounted. `backup accept` needs to know where the last one was. */
 void
-feed_examine_disk(struct journal *self, unsigned b, struct view place_id)
+feed_examine_disk(struct journal *self, unsigned b, const struct message_follow *m)
 {
     const struct conf *conf = self->conf;
     struct feed_session *session = &self->feeds->at[b].session;
     struct resolved_path primary = { .name = NULL }, backup;
     char id[PLACE_ID_BYTES];
 
+    session->is_public = m->is_public;
     if (!conf->backups[b].resolved.name)
         return;
     if (conf->primary.resolved.name)
@@ -69,7 +70,7 @@ feed_examine_disk(struct journal *self, unsigned b, struct view place_id)
     resolved_path_init(&backup, conf->backups[b].resolved.name, conf->workspace);
     session->shares_disk = resolved_path_shares_disk(&primary, &backup);
     session->is_in_cloud_mount = backup.is_in_cloud_mount;
-    snprintf(id, sizeof id, "%.*s", VIEW(place_id));
+    snprintf(id, sizeof id, "%.*s", VIEW(m->place));
     if (journal_has_shared_disk(self->catalog, id) != session->shares_disk) {
         journal_note_shared_disk(self->catalog, id, session->shares_disk);
         journal_commit_soon(self);

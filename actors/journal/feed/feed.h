@@ -49,7 +49,7 @@ bool feed_is_promoted(const struct journal *, unsigned backup); /* for another s
 /* Refuse if any backup is promoted. This server must then take no change. */
 enum outcome feeds_check_promoted(struct journal *, struct report *);
 /* Find out where the backup of a new session is mounted. */
-void feed_examine_disk(struct journal *, unsigned backup, struct view place_id);
+void feed_examine_disk(struct journal *, unsigned backup, const struct message_follow *);
 void feed_log_failure(struct journal *, unsigned backup, enum outcome, struct view why);
 
 /* assign.c */
@@ -198,6 +198,10 @@ void macs_complete_marker(struct journal *, struct marker *); /* for a backup */
 /* Return the FOLDER_ALARMs that a recovery has found, and that no watched folder has taken over yet. */
 struct view folder_records_unclaimed(struct journal *);
 void folder_records_drop_unclaimed(struct journal *, const char *path);
+/* Return the FOLDER_HOMEs of the copies that a recovery has left without a watched folder. */
+struct view folder_records_unwatched(struct journal *);
+/* Drop those at and below the path. */
+void folder_records_drop_unwatched(struct journal *, struct view path);
 /* Return true once after a recovery has left a record. All other alarms have then ended. */
 bool folder_records_take_recovered(struct journal *);
 /* Find the alarm of a folder, as the backups get it. */

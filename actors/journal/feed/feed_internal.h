@@ -41,7 +41,7 @@ struct feeds {
     } kit;
     struct sent_record { /* folder_records.c */
         bool is_loaded, is_recovered;
-        struct bytes packed, unclaimed;
+        struct bytes packed, unclaimed, unwatched;
         uint64_t made_ns, epoch; /* of the record; with the epoch 0, it is outdated */
         uint64_t position;       /* the end of the catalog when we last looked for news */
     } folder_record;

@@ -5,7 +5,8 @@
  * The catalog has the newest record, too, so that a recovery can compare it with those of the backups.
  * The recovery leaves the winner there, and its alarms are *unclaimed* until the server watches their
  * folders. Without the old settings, that takes until the operator adds them again. Meanwhile they stay
- * in the record, so that no version expires.
+ * in the record, so that no version expires. The copies of such folders are *unwatched*, with or without
+ * an alarm. They stay in the record, too, so that a second recovery does not forget them.
  *
  * A loss has *settled* when its watcher has had nothing more to send. That time tells the attacker's last
  * files, such as a ransom note, from the user's next ones.
@@ -18,11 +19,13 @@
 #include "actors/manifest/folder_record.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/names/path.h"
 
 #include <sys/param.h>
 
 #define NEWEST_RECORD "folders/record"
 #define UNCLAIMED "folders/unclaimed"
+#define UNWATCHED "folders/unwatched"
 #define IS_RECOVERED "folders/recovered" /* 1: no server has seen the recovery's record yet */
 
 #define SETTLED "folders/settled:" /* followed by the path of a folder's copy */
@@ -70,6 +73,12 @@ journal_note_folder_record(struct catalog *catalog, const struct folder_record *
     catalog_note_number(catalog, IS_RECOVERED, true);
 }
 
+void
+journal_note_unwatched_copies(struct catalog *catalog, struct view homes)
+{
+    catalog_note_bytes(catalog, UNWATCHED, homes.length > 0 ? homes : view_of(""));
+}
+
 bool
 journal_has_later_work(struct catalog *catalog, const struct message_alarm *alarm)
 {
@@ -108,6 +117,7 @@ loaded(struct journal *self)
     if (!sent->is_loaded) {
         sent->packed = journal_folder_record(self->catalog);
         sent->unclaimed = journal_unclaimed_alarms(self->catalog);
+        sent->unwatched = catalog_bytes(self->catalog, UNWATCHED);
         sent->is_recovered = catalog_number(self->catalog, IS_RECOVERED);
     }
     sent->is_loaded = true;
@@ -134,6 +144,31 @@ folder_records_drop_unclaimed(struct journal *self, const char *path)
     bytes_free(&sent->unclaimed);
     sent->unclaimed = others;
     catalog_note_bytes(self->catalog, UNCLAIMED, bytes_view(&others));
+}
+
+struct view
+folder_records_unwatched(struct journal *self)
+{
+    return bytes_view(&loaded(self)->unwatched);
+}
+
+void
+folder_records_drop_unwatched(struct journal *self, struct view path)
+{
+    struct sent_record *sent = loaded(self);
+    struct message_folder_home home;
+    struct bytes others = {};
+
+    for (struct view rest = bytes_view(&sent->unwatched); packed_homes_next(&rest, &home);)
+        if (!path_is_under(home.path, path))
+            message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home }, &others);
+    if (others.length < sent->unwatched.length) {
+        journal_note_unwatched_copies(self->catalog, bytes_view(&others));
+        journal_commit_soon(self);
+        sent->epoch = 0;
+    }
+    bytes_free(&sent->unwatched);
+    sent->unwatched = others;
 }
 
 bool
@@ -217,6 +252,7 @@ pack_homes(struct journal *self)
             &(struct message){ .tag = FOLDER_HOME,
                 .folder_home = folder_records_home(self, self->conf->folders[i].target) },
             &homes);
+    bytes_add(&homes, folder_records_unwatched(self));
     return homes;
 }
 
@@ -248,7 +284,8 @@ folder_records_current(struct journal *self)
     const struct folder_record last = folder_record_parse(bytes_view(&sent->packed));
     [[gnu::cleanup(bytes_free)]] struct bytes alarms = {};
 
-    if (self->standby || (sent->packed.length == 0 && self->conf->folder_count == 0))
+    if (self->standby ||
+        (sent->packed.length == 0 && self->conf->folder_count == 0 && sent->unwatched.length == 0))
         return view_of("");
     alarms = pack_alarms(self);
     if (sent->epoch != self->epoch || !view_equal(bytes_view(&alarms), last.alarms))

@@ -71,6 +71,7 @@ struct feed_session {
     bool has_newer;                /* as in PROGRESS */
     bool shares_disk;              /* with the primary */
     bool is_in_cloud_mount;        /* as in struct resolved_path */
+    bool is_public;                /* as in FOLLOW */
     bool has_batch;                /* an OFFERED must follow */
     uint64_t offered, offered_seq; /* as in the last OFFERED */
     uint64_t folder_ns;            /* as in the last OFFERED */

@@ -42,7 +42,7 @@ struct collection {
     struct report reasons[BACKUPS_MAX], absences[BACKUPS_MAX];
     struct place_facts places[1 + BACKUPS_MAX];
     struct folder_facts folders[FOLDERS_MAX];
-    char unwatched_uri[URI_BYTES_MAX + 1];
+    char unwatched_uri[URI_BYTES_MAX + 1], *unwatched_copies;
     struct unreachable unreachable;
     const char *silent_etcd[ETCD_WATCHED_MAX];
     struct node_health nodes[NODES_MAX];
@@ -80,6 +80,9 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
         feed_is_filling(self, b) && journal_awaits_comparison(self->catalog, self->backups[b].name);
     backup->is_ahead = leader_is_behind(self, b);
     backup->shares_disk = session->is_open && session->shares_disk;
+    all->facts.has_encryption |= self->conf->backups[b].is_encrypted;
+    backup->is_exposed =
+        session->is_open && session->is_public && !self->conf->backups[b].is_encrypted;
     backup->is_in_cloud_mount = session->is_open && session->is_in_cloud_mount;
 }
 
@@ -122,6 +125,7 @@ collect_files(struct journal *self, struct collection *all)
     facts->folders = all->folders;
     facts->folder_count = folders_facts(self, all->folders);
     facts->unwatched_alarm = folders_find_unwatched_alarm(self, all->unwatched_uri);
+    facts->unwatched_copies = all->unwatched_copies = folders_list_unwatched(self);
     snapshots_add_facts(self, facts);
 }
 
@@ -163,6 +167,7 @@ assess(struct journal *self, uint64_t max_lag_ms)
         collect_cluster(self, all);
     health = health_assess(&all->facts);
     free(all->facts.uploads.account);
+    free(all->unwatched_copies);
     free(all);
     return health;
 }

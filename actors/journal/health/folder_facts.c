@@ -7,6 +7,8 @@
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/manifest/folder_record.h"
+#include "actors/policy/shared_disk.h"
+#include "base/cleanup.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -49,6 +51,19 @@ may_lack_files(struct journal *self, const struct watched_folder *folder)
     return !folder->has_compared && folder_awaits_watcher(self, folder);
 }
 
+/* The path of a folder on another machine, or on an absent disk, says nothing about its disk. */
+static bool
+shares_disk_with_backups(struct journal *self, const struct watched_folder *folder)
+{
+    uint64_t open = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++)
+        open |= (uint64_t) feed_of(self, b)->session.is_open << b;
+    return folder->has_compared && !folder_has_left(self, folder) &&
+        folder_records_home(self, folder->path).machine == 0 &&
+        folder_shares_disk_with_backups(self->conf, folder->conf, open);
+}
+
 static struct folder_facts
 facts_of(struct journal *self, struct watched_folder *folder)
 {
@@ -86,6 +101,7 @@ facts_of(struct journal *self, struct watched_folder *folder)
     if (facts.is_packaged)
         facts.unit = service_find_folder_unit(facts.directory, folder->unit);
     if (!folder->conf->has_copy) {
+        facts.shares_disk = shares_disk_with_backups(self, folder);
         folder_count_only_copies(self, folder->path, &folder->only_copies);
         facts.only_copies = (struct file_facts){ folder->only_copies.files.count,
             folder->only_copies.files.example };
@@ -118,4 +134,26 @@ folders_find_unwatched_alarm(struct journal *self, char uri[URI_BYTES_MAX + 1])
     struct message_alarm alarm;
 
     return packed_alarms_next(&alarms, &alarm) && path_to_uri(alarm.path, uri) ? uri : nullptr;
+}
+
+char *
+folders_list_unwatched(struct journal *self)
+{
+    struct message_folder_home home;
+    struct message_alarm alarm;
+    struct bytes lines = {};
+
+    for (struct view rest = folder_records_unwatched(self); packed_homes_next(&rest, &home);) {
+        AUTO_FREE char *path = view_dup(home.path);
+        char uri[URI_BYTES_MAX + 1];
+        struct catalog_row row;
+
+        if (catalog_row_get(self->catalog, path, &row) && row.kind == MKDIR &&
+            !packed_alarms_find(folder_records_unclaimed(self), path, &alarm) &&
+            path_to_uri(home.path, uri)) {
+            bytes_add_text(&lines, uri);
+            bytes_add_text(&lines, "\n");
+        }
+    }
+    return bytes_text(&lines);
 }

@@ -272,6 +272,7 @@ folder_refills_work(struct journal *self)
 
     claim_alarms(self);
     for (struct watched_folder *folder = self->health->folders; folder; folder = folder->next) {
+        folder_records_drop_unwatched(self, view_of(folder->path));
         if (folder->refill && !is_wanted(folder))
             folder_refill_drop(folder);
         if (!alarm_lacks_ledger(folder->alarm) || conf_durable_receivers(self->conf) == 0)

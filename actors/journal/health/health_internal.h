@@ -59,6 +59,8 @@ void writable_add_facts(struct journal *, struct health_facts *facts);
 size_t folders_facts(struct journal *, struct folder_facts[FOLDERS_MAX]); /* returns their number */
 /* Return the URI of an alarm that a recovery has found, and whose folder is not watched; or NULL. */
 const char *folders_find_unwatched_alarm(struct journal *, char uri[URI_BYTES_MAX + 1]);
+/* Return the URIs of the other copies that a recovery has left unwatched, a line each. Free them. */
+char *folders_list_unwatched(struct journal *);
 void folders_close(struct journal *);
 
 /*

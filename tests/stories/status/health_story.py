@@ -447,9 +447,54 @@ def test_a_backup_on_the_primarys_disk_is_a_note(site):
         site.stop(signal.SIGKILL)
 
 
-def test_a_root_key_without_a_tested_copy_is_a_note(site):
-    encryption.begin(site)
-    remedy = expect(site, "key_not_copied", "", "keys/master.key")
+def copy_and_test_key(site, remedy):
     shutil.copy(site.path("keys/master.key"), site.path("copy"))
     follow(site, remedy, "knarr drill --key", "copy")
     assert "key_not_copied" not in site.knarr("status")
+    ends_ok(site)
+
+
+def test_a_root_key_without_a_tested_copy_is_a_note(site):
+    encryption.configure(site, disk(site, "b1"), on=False)
+    site.knarr("key", "init")
+    site.start()
+    remedy = expect(site, "key_not_copied", "", "keys/master.key")
+    ends_ok(site)
+    copy_and_test_key(site, remedy)
+
+
+def test_with_encryption_each_root_key_is_a_problem_until_a_copy_is_tested(site):
+    site.has_key_copy = False
+    encryption.configure(site, disk(site, "b1"), on=False)
+    site.start()
+    site.write("a", "x", "--wait")
+    for command in "encrypt", "rotate":
+        site.knarr("key", command)
+        copy_and_test_key(site, expect(site, "encryption_key_not_copied", "", "keys/master.key"))
+
+
+def test_a_disk_that_is_away_with_the_old_key_does_not_void_the_test_of_the_new_one(site):
+    site.has_key_copy = False
+    encryption.begin(site, disk(site, "b1"), disk(site, "usb", away_days=30))
+    site.write("a", "x", "--wait")
+    site.stop()
+    os.rename(site.path("usb"), site.path("drawer"))
+    site.start()
+    site.knarr("key", "rotate")
+    shutil.copy(site.path("keys/master.key"), site.path("copy"))
+    has(site.knarr("drill", "--key", "copy", code=1), "Keep that key, too")
+    assert "key_not_copied" not in site.knarr("status")
+
+
+def test_a_plain_backup_that_is_open_to_every_user_is_a_note(site):
+    begin(site, disk(site, "b1"))
+    site.write("a", "x", "--wait")
+    assert "backup_exposed" not in site.knarr("status")
+    os.chmod(site.path("b1"), 0o755)
+    site.stop()
+    site.start()
+    remedy = expect(site, "backup_exposed", "b1")
+    os.chmod(site.path("b1"), 0o750)
+    restart(site, remedy)
+    site.in_sync()
+    assert "backup_exposed" not in site.knarr("status")

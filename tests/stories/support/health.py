@@ -23,9 +23,10 @@ def verdict(site):
 
 
 def codes(site):
-    """The codes of the verdict. All directories of a story are on one disk, and no story keeps a key elsewhere. So these
-    two notes are left out."""
-    return [item["code"] for item in verdict(site)["items"] if item["code"] not in ("same_disk", "key_not_copied")]
+    """The codes of the verdict. All directories of a story are on one disk, may be open to all users, and no story keeps a key
+    elsewhere. So these notes are left out."""
+    usual = "same_disk", "folder_same_disk", "backup_exposed", "key_not_copied"
+    return [item["code"] for item in verdict(site)["items"] if item["code"] not in usual]
 
 
 def problems(site):

@@ -17,6 +17,7 @@ import traceback
 
 from support.expect import AT_WORKERS, TIMEOUT_SECONDS, LeftOut, same, until
 from support.files import content_of, files_in, project_path, replace
+from support.key_copy import note_tested_key
 
 REVISION = int(re.search(rb"REVISION = (\d+)", content_of(project_path("transport/revision.h"))).group(1))
 END_SECONDS = 20
@@ -88,6 +89,7 @@ class Site:
         self.as_user = {}  # arguments of Popen; see run_as_nobody()
         self.wrapper = []  # a command that runs the server
         self.disks = []
+        self.has_key_copy = True  # with encryption, as if a drill had tested it
         self.items = []  # the backups of the last configure()
         # buckets.primary_in_bucket() replaces these two.
         self.primary = {"backend": "local"}
@@ -133,7 +135,12 @@ class Site:
 
     # ---- the server ----------------------------------------------------------------------
 
+    def note_key_copy(self):
+        if self.has_key_copy:
+            note_tested_key(self)
+
     def spawn(self, name="knarrd", more=()):
+        self.note_key_copy()
         server = subprocess.Popen(
             [*self.wrapper, os.path.join(self.programs, name), "--config", self.conf, *more], cwd=self.directory,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=self.log,
@@ -166,6 +173,7 @@ class Site:
             more = os.read(server.stdout.fileno(), 4096)
             assert more, "the server ended: %s" % self.log_tail()
             output += more
+        self.note_key_copy()
         if re.search(r"new_workspace .* adopted directories=\d+ files=0\n", self.logged(), re.DOTALL):
             for new in new_backups:
                 until(lambda: re.search("backup_(filled|down) backup=%s " % re.escape(new), self.logged()), new + " is filled")
@@ -236,6 +244,8 @@ class Site:
                 stdin=subprocess.DEVNULL if stdin is None else None, capture_output=True,
                 timeout=timeout, **{"cwd": self.directory, "env": self.environment(), **more})
             assert not has_marks(done.stdout) and not has_marks(done.stderr), done
+            if "key" in words:
+                self.note_key_copy()
             return done
         finally:
             if is_alone:
