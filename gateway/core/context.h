@@ -28,6 +28,7 @@ struct gateway {
     char *uploads;                 /* directory for bodies that are too large for memory */
     struct monitor *monitor;       /* gateway/monitor/monitor.h; NULL for S3 */
     struct temp_files *temp_files; /* gateway/ovpack/temp_files.h */
+    struct lock_table *locks;      /* gateway/webdav/lock_table.h; NULL for S3 */
     int root;                      /* the primary's directory, or -1: gateway/server/direct.h */
     char url[LISTENER_URL_BYTES];
     int listener;

@@ -27,22 +27,22 @@ conditions_lists(const struct request *request)
 {
     const char *lists = request_header(request, "If");
 
-    return lists && strstr(lists, "\"]") ? lists : NULL;
+    return lists && *lists ? lists : NULL;
 }
 
 /* Evaluate one term.  `term` is "<token" or "[etag". */
 static bool
-term_holds(struct view term, const char *tag)
+term_holds(struct view term, const char *tag, conditions_lock_test *has_lock, void *context)
 {
     if (*term.at == '<')
-        return !view_is(term, "<DAV:no-lock");
+        return has_lock(context, (struct view){ term.at + 1, term.length - 1 });
     return tag && memmem(term.at, term.length, tag, strlen(tag));
 }
 
 /* Evaluate (<token> ["etag"]) <address> (Not ["etag"]): all terms of one list must hold. */
 bool
 conditions_lists_hold(const struct request *request, const char *tag, conditions_finder *find,
-    void *context)
+    conditions_lock_test *has_lock, void *context)
 {
     const char *at = conditions_lists(request);
     bool is_in_list = false, is_known = true, holds = false, is_negated = false;
@@ -56,7 +56,7 @@ conditions_lists_hold(const struct request *request, const char *tag, conditions
         if (*at == '<' && !is_in_list) {
             is_known = find(context, (struct view){ at + 1, term.length - 1 }, &tag);
         } else if (*at == '<' || *at == '[') {
-            holds = holds && term_holds(term, tag) != is_negated;
+            holds = holds && term_holds(term, tag, has_lock, context) != is_negated;
             is_negated = false;
         } else if (*at == ')' && holds) {
             return true;

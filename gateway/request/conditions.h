@@ -18,12 +18,14 @@ bool conditions_hold(const struct request *, const char *tag, uint64_t mtime_ns)
  */
 bool conditions_exclude(const struct request *, const char *tag);
 
-/* Return the header If, or NULL.  Every lock token is valid, so only a header with ETags counts. */
+/* Return the header If, or NULL. */
 const char *conditions_lists(const struct request *);
 /* Find the ETag, or NULL, for an address in that header.  False: no list of the address holds. */
 typedef bool conditions_finder(void *context, struct view address, const char **tag);
+/* Return true if the lock covers the last address that was found, or else the request's file. */
+typedef bool conditions_lock_test(void *context, struct view token);
 /* Check the header If.  False: the answer must be 412. */
 bool conditions_lists_hold(const struct request *, const char *tag, conditions_finder *,
-    void *context);
+    conditions_lock_test *, void *context);
 
 #endif

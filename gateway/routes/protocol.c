@@ -100,7 +100,10 @@ is_request_id(const char *id)
     return id[length] == '\0' && length <= 128;
 }
 
-/* Add the headers of every answer.  The client may choose the id of the request. */
+/*
+ * End the request's changes, so that the client can lock the file as soon as it has the answer.  Add
+ * the headers of every answer.  The client may choose the id of the request.
+ */
 static void
 finish(struct request *request)
 {
@@ -108,6 +111,7 @@ finish(struct request *request)
     const char *id = request_header(request, "X-Request-ID"), *origin = origin_for_cors(request);
     const uint64_t began_ns = request->exchange->began_ns, took_us = (clock_ns() - began_ns) / 1000;
 
+    webdav_end_changes(request);
     if (id && *id && is_request_id(id))
         answer_header(request, "X-Request-ID", "%s", id);
     else
@@ -123,6 +127,13 @@ finish(struct request *request)
         answer_header(request, "Access-Control-Allow-Origin", "%s", origin);
     else
         answer_header(request, "Cross-Origin-Resource-Policy", "same-origin");
+}
+
+static void
+end(struct request *request)
+{
+    webdav_end_changes(request); /* if the client has left before the answer */
+    webdav_put_end(request);
 }
 
 static void
@@ -145,7 +156,7 @@ const struct protocol api_protocol = {
     .lookup = identity_lookup,
     .take = take,
     .finish = finish,
-    .end = webdav_put_end,
+    .end = end,
     .count_begin = count_begin,
     .count_end = count_end,
 };

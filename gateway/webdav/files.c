@@ -1,5 +1,5 @@
 /*
- * files - GET, DELETE, MKCOL, COPY, MOVE, LOCK, UNLOCK and OPTIONS.
+ * files - GET, DELETE, MKCOL, COPY, MOVE and OPTIONS.
  */
 
 #include "gateway/files/copy.h"
@@ -12,10 +12,7 @@
 #include "base/memory.h"
 #include "gateway/files/download.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <strings.h>
-#include <sys/random.h>
 
 enum {
     OK = 200,
@@ -112,6 +109,7 @@ struct files {
     struct request *request;
     const char *uri; /* of the request */
     struct file_state own, other;
+    char *named; /* the last URI in the header If, or NULL */
 };
 
 /*
@@ -145,8 +143,24 @@ find_tag(void *context, struct view address, const char **tag)
     is_known = is_own || (uri && describe_other(self, uri));
     *tag = *self->other.tag ? self->other.tag : NULL;
     free(text);
-    free(uri);
+    free(self->named);
+    self->named = uri;
     return is_known;
+}
+
+/* A list without an address may also have the token for the target of a COPY or a MOVE. */
+static bool
+has_lock(void *context, struct view token)
+{
+    const struct files *self = context;
+    const char *address = self->named ? NULL : request_header(self->request, "Destination");
+    char *target = address ? webdav_uri_at(self->request, address) : NULL;
+    const bool is_found =
+        webdav_has_lock(self->request, self->named ? self->named : self->uri, token) ||
+        (target && webdav_has_lock(self->request, target, token));
+
+    free(target);
+    return is_found;
 }
 
 /* Check the header If, and describe the request's file.  False: the error is answered. */
@@ -155,16 +169,19 @@ lists_permit(struct files *self, enum presence presence)
 {
     struct request *request = self->request;
     struct knarr_result result;
+    bool holds;
 
     if (presence != IS_ABSENT &&
         !webdav_succeeded(request,
             knarr_describe(request->knarr, self->uri, on_entry, &self->own, &result), &result,
             self->uri))
         return false;
-    if (conditions_lists_hold(request, *self->own.tag ? self->own.tag : NULL, find_tag, self))
-        return true;
-    webdav_refuse_condition(request);
-    return false;
+    holds = conditions_lists_hold(request, *self->own.tag ? self->own.tag : NULL, find_tag,
+        has_lock, self);
+    free(self->named);
+    if (!holds)
+        webdav_refuse_condition(request);
+    return holds;
 }
 
 bool
@@ -209,6 +226,8 @@ webdav_get(struct request *request)
 
 /* ---- DELETE, MKCOL ----------------------------------------------------------------------- */
 
+static const enum lock_reach REMOVAL = ALTERS_SELF | ALTERS_PARENT | ALTERS_MEMBERS;
+
 void
 webdav_delete(struct request *request)
 {
@@ -224,9 +243,12 @@ webdav_delete(struct request *request)
         answer_error(request, CAUSE_NOT_FOUND, NULL, "File not found: %s", uri);
     if ((presence == IS_FILE || presence == IS_DIRECTORY) &&
         webdav_permits(request, uri, presence, &options) &&
+        webdav_begin_change(request, uri, REMOVAL) &&
         webdav_succeeded(request, knarr_remove(request->knarr, uri, true, &options, &result),
-            &result, uri))
+            &result, uri)) {
+        webdav_forget_locks(request, uri, REMOVAL);
         answer_empty(request, NO_CONTENT);
+    }
     free(uri);
 }
 
@@ -264,7 +286,8 @@ webdav_mkcol(struct request *request)
     else if (presence == IS_FILE || presence == IS_DIRECTORY)
         webdav_not_allowed(request, "exists");
     else if (presence == IS_ABSENT && webdav_permits(request, uri, presence, NULL) &&
-        webdav_has_parent(request, uri))
+        webdav_has_parent(request, uri) &&
+        webdav_begin_change(request, uri, webdav_reach_of_write(presence)))
         make_directory(request, uri);
     free(uri);
 }
@@ -294,6 +317,28 @@ transfer(struct request *request, const char *from, enum presence source, const 
     return result->outcome;
 }
 
+/*
+ * Copy or move, if the locks allow it, and answer.  No lock goes along with the source.  One on the
+ * target stays, because many editors save by moving a new file over the one that they have locked.
+ */
+static void
+transfer_unless_locked(struct request *request, const char *from, enum presence source,
+    const char *to, enum presence target)
+{
+    const bool moves = strcmp(request->method, "MOVE") == 0;
+    struct knarr_result result;
+
+    if ((moves && !webdav_begin_change(request, from, REMOVAL)) ||
+        !webdav_begin_change(request, to, webdav_reach_of_write(target) | ALTERS_MEMBERS) ||
+        !webdav_succeeded(request, transfer(request, from, source, to, target, &result), &result,
+            from))
+        return;
+    if (moves)
+        webdav_forget_locks(request, from, REMOVAL);
+    webdav_forget_locks(request, to, ALTERS_MEMBERS);
+    answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);
+}
+
 /* Check and do a COPY or a MOVE.  Both URIs are from request_webdav_uri(). */
 static void
 copy_or_move(struct request *request, const char *from, const char *to)
@@ -301,7 +346,6 @@ copy_or_move(struct request *request, const char *from, const char *to)
     const char *overwrite = request_header(request, "Overwrite");
     const enum presence source = webdav_lookup(request, from);
     const enum presence target = source == IS_UNKNOWN ? source : webdav_lookup(request, to);
-    struct knarr_result result;
     struct report report;
 
     if (target == IS_UNKNOWN)
@@ -319,10 +363,8 @@ copy_or_move(struct request *request, const char *from, const char *to)
     else if (request_may_create(request, to, source == IS_DIRECTORY ? URI_DIRECTORY : URI_FILE,
                  &report) != DONE)
         answer_error(request, report.cause, NULL, "%s", report.text);
-    else if (webdav_permits(request, from, source, NULL) && webdav_has_parent(request, to) &&
-        webdav_succeeded(request, transfer(request, from, source, to, target, &result), &result,
-            from))
-        answer_empty(request, target == IS_ABSENT ? CREATED : NO_CONTENT);
+    else if (webdav_permits(request, from, source, NULL) && webdav_has_parent(request, to))
+        transfer_unless_locked(request, from, source, to, target);
 }
 
 void
@@ -335,80 +377,4 @@ webdav_copy_move(struct request *request)
         copy_or_move(request, from, to);
     free(from);
     free(to);
-}
-
-/* ---- LOCK, UNLOCK ------------------------------------------------------------------------ */
-
-#define TOKEN "opaquelocktoken:"
-
-/* Choose the token of a lock.  A renewed lock keeps its token, which is in the header If. */
-static void
-choose_token(struct request *request, char token[64])
-{
-    const char *known = request_header(request, "If");
-    uint64_t parts[2] = { 0, 0 };
-
-    known = known ? strstr(known, TOKEN) : NULL;
-    if (known) {
-        snprintf(token, 64, "%.*s", (int) strcspn(known, "<>()[] "), known);
-        return;
-    }
-    if (getrandom(parts, sizeof parts, 0) != sizeof parts)
-        parts[0] = (uint64_t) (uintptr_t) request;
-    snprintf(token, 64, TOKEN "%08x-%04x-4%03x-8%03x-%012" PRIx64, (unsigned) (parts[0] >> 32),
-        (unsigned) (parts[0] >> 16 & 0xffff), (unsigned) (parts[0] & 0xfff),
-        (unsigned) (parts[1] >> 48 & 0xfff), parts[1] & 0xffffffffffff);
-}
-
-static void
-answer_lock(struct request *request, const char *uri, const char *owner, int status)
-{
-    struct bytes text = { NULL, 0, 0 };
-    char token[64];
-
-    choose_token(request, token);
-    bytes_add_text(&text,
-        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n"
-        "<D:prop xmlns:D=\"DAV:\"><D:lockdiscovery><D:activelock><D:locktype><D:write/>"
-        "</D:locktype><D:lockscope><D:exclusive/></D:lockscope><D:depth>0</D:depth><D:owner>");
-    xml_add_text(&text, owner);
-    bytes_add_text(&text, "</D:owner><D:timeout>Second-3600</D:timeout><D:locktoken><D:href>");
-    xml_add_text(&text, token);
-    bytes_add_text(&text, "</D:href></D:locktoken><D:lockroot><D:href>");
-    webdav_add_href(&text, request, uri, false);
-    bytes_add_text(&text, "</D:href></D:lockroot></D:activelock></D:lockdiscovery></D:prop>\n");
-    answer_bytes(request, status, "application/xml; charset=utf-8", &text);
-    answer_header(request, "Lock-Token", "<%s>", token);
-}
-
-/* Grant a lock.  A lock for a new name creates an empty file, to reserve the name. */
-void
-webdav_lock(struct request *request)
-{
-    const struct knarr_write_options options = { .how = KNARR_CREATE };
-    enum presence presence;
-    struct webdav_body body;
-    struct knarr_result result;
-    char *uri;
-
-    if (!webdav_body_read(request, &body))
-        return;
-    uri = request_webdav_uri(request, request->path);
-    presence = webdav_lookup(request, uri);
-    if (presence != IS_UNKNOWN && !webdav_permits(request, uri, presence, NULL))
-        presence = IS_UNKNOWN; /* the error is answered */
-    if (presence == IS_FILE || presence == IS_DIRECTORY)
-        answer_lock(request, uri, body.owner.at ? body.owner.at : "", OK);
-    else if (presence == IS_ABSENT && webdav_has_parent(request, uri) &&
-        webdav_succeeded(request, knarr_write(request->knarr, uri, "", 0, &options, &result),
-            &result, uri))
-        answer_lock(request, uri, body.owner.at ? body.owner.at : "", CREATED);
-    webdav_body_fini(&body);
-    free(uri);
-}
-
-void
-webdav_unlock(struct request *request)
-{
-    answer_empty(request, NO_CONTENT);
 }

@@ -30,13 +30,13 @@ enum { MULTISTATUS = 207 };
 /* ---- the properties ---------------------------------------------------------------------- */
 
 static void
-add_type(struct bytes *into, const struct knarr_entry *entry)
+add_type(struct bytes *into, const struct request *, const struct knarr_entry *entry)
 {
     bytes_add_text(into, entry->is_directory ? "<D:collection/>" : "");
 }
 
 static void
-add_name(struct bytes *into, const struct knarr_entry *entry)
+add_name(struct bytes *into, const struct request *, const struct knarr_entry *entry)
 {
     char *name = uri_unescape(view_of(strrchr(entry->uri, '/') + 1));
 
@@ -45,7 +45,7 @@ add_name(struct bytes *into, const struct knarr_entry *entry)
 }
 
 static void
-add_size(struct bytes *into, const struct knarr_entry *entry)
+add_size(struct bytes *into, const struct request *, const struct knarr_entry *entry)
 {
     char text[32];
 
@@ -54,7 +54,7 @@ add_size(struct bytes *into, const struct knarr_entry *entry)
 }
 
 static void
-add_time(struct bytes *into, const struct knarr_entry *entry)
+add_time(struct bytes *into, const struct request *, const struct knarr_entry *entry)
 {
     char text[TEXT_BYTES];
 
@@ -63,7 +63,7 @@ add_time(struct bytes *into, const struct knarr_entry *entry)
 }
 
 static void
-add_tag(struct bytes *into, const struct knarr_entry *entry)
+add_tag(struct bytes *into, const struct request *, const struct knarr_entry *entry)
 {
     char text[TEXT_BYTES];
 
@@ -72,24 +72,25 @@ add_tag(struct bytes *into, const struct knarr_entry *entry)
 }
 
 static void
-add_lock_kinds(struct bytes *into, const struct knarr_entry *entry)
+add_lock_kinds(struct bytes *into, const struct request *, const struct knarr_entry *entry)
 {
     (void) entry;
     bytes_add_text(into,
         "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope>"
+        "<D:locktype><D:write/></D:locktype></D:lockentry>"
+        "<D:lockentry><D:lockscope><D:shared/></D:lockscope>"
         "<D:locktype><D:write/></D:locktype></D:lockentry>");
 }
 
 static void
-add_nothing(struct bytes *into, const struct knarr_entry *entry)
+add_locks(struct bytes *into, const struct request *request, const struct knarr_entry *entry)
 {
-    (void) into;
-    (void) entry;
+    webdav_add_locks(into, request, entry->uri);
 }
 
 static const struct property {
     const char *name, *element;
-    void (*add)(struct bytes *, const struct knarr_entry *);
+    void (*add)(struct bytes *, const struct request *, const struct knarr_entry *);
     bool is_of_files;
 } properties[] = {
     { "DAV:\nresourcetype", "D:resourcetype", add_type, false },
@@ -98,7 +99,7 @@ static const struct property {
     { "DAV:\ngetlastmodified", "D:getlastmodified", add_time, false },
     { "DAV:\ngetetag", "D:getetag", add_tag, true },
     { "DAV:\nsupportedlock", "D:supportedlock", add_lock_kinds, false },
-    { "DAV:\nlockdiscovery", "D:lockdiscovery", add_nothing, false },
+    { "DAV:\nlockdiscovery", "D:lockdiscovery", add_locks, false },
 };
 
 enum { PROPERTIES = sizeof properties / sizeof *properties };
@@ -121,31 +122,32 @@ find(const char *name)
 /* ---- one <response> ---------------------------------------------------------------------- */
 
 static void
-add_property(struct bytes *into, const struct property *property, const struct knarr_entry *entry,
-    bool wants_names)
+add_property(struct bytes *into, const struct request *request, const struct property *property,
+    const struct knarr_entry *entry, bool wants_names)
 {
     bytes_add_text(into, "<");
     bytes_add_text(into, property->element);
     bytes_add_text(into, ">");
     if (!wants_names)
-        property->add(into, entry);
+        property->add(into, request, entry);
     bytes_add_text(into, "</");
     bytes_add_text(into, property->element);
     bytes_add_text(into, ">");
 }
 
 static void
-add_wanted(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
+add_wanted(struct bytes *into, const struct request *request, const struct webdav_body *body,
+    const struct knarr_entry *entry)
 {
     for (size_t i = 0; i < body->count; i++) {
         const struct property *property = find(body->names[i]);
 
         if (property && has(entry, property))
-            add_property(into, property, entry, false);
+            add_property(into, request, property, entry, false);
     }
     for (size_t i = 0; i < PROPERTIES && body->count == 0; i++)
         if (has(entry, &properties[i]))
-            add_property(into, &properties[i], entry, body->wants_names);
+            add_property(into, request, &properties[i], entry, body->wants_names);
 }
 
 /* Add the requested properties that do not exist. */
@@ -174,7 +176,7 @@ add_response(struct bytes *into, const struct request *request, const struct web
     bytes_add_text(into, "<D:response><D:href>");
     webdav_add_href(into, request, entry->uri, entry->is_directory);
     bytes_add_text(into, "</D:href><D:propstat><D:prop>");
-    add_wanted(into, body, entry);
+    add_wanted(into, request, body, entry);
     bytes_add_text(into, "</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>");
     add_missing(into, body, entry);
     bytes_add_text(into, "</D:response>\n");
@@ -389,7 +391,7 @@ webdav_proppatch(struct request *request)
     struct webdav_body body;
 
     if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, &options) &&
-        webdav_body_read(request, &body)) {
+        webdav_begin_change(request, uri, ALTERS_SELF) && webdav_body_read(request, &body)) {
         bool is_allowed = body.count > 0;
 
         for (size_t i = 0; i < body.count; i++)

@@ -154,6 +154,16 @@ has_cached_parent(const struct request *request, const char *uri)
     return presence == IS_DIRECTORY;
 }
 
+/* Begin a change on a guess about the file.  If a lock is in the way, a lookup must decide. */
+static bool
+begin_on_guess(struct request *request, const char *uri, enum presence guess)
+{
+    if (webdav_begin_change(request, uri, webdav_reach_of_write(guess)))
+        return true;
+    answer_forget(request);
+    return false;
+}
+
 /* Begin a simple PUT in the HTTP thread.  A job does the other cases. */
 static void
 put_quickly(struct request *request, const char *uri)
@@ -165,7 +175,8 @@ put_quickly(struct request *request, const char *uri)
         options_for(request, replaces ? KNARR_REPLACE : KNARR_CREATE);
 
     if (!conditions_are_given(request) &&
-        (replaces || (presence == IS_UNKNOWN && has_cached_parent(request, uri))))
+        (replaces || (presence == IS_UNKNOWN && has_cached_parent(request, uri))) &&
+        begin_on_guess(request, uri, presence))
         quick_write(request, uri, content, &options, replaces ? end_replacement : end_creation);
 }
 
@@ -181,7 +192,7 @@ put_new(struct request *request, const char *uri)
     bool is_answered;
 
     if (request->relay || direct_lookup(request, uri) != IS_UNKNOWN ||
-        conditions_are_given(request))
+        conditions_are_given(request) || !begin_on_guess(request, uri, IS_ABSENT))
         return false;
     if (!webdav_has_parent(request, uri))
         return true;
@@ -192,8 +203,8 @@ put_new(struct request *request, const char *uri)
 }
 
 /*
- * Check the present file, its directory and the client's conditions, and set the options of the
- * write.  IS_UNKNOWN: the error is answered.
+ * Check the present file, its directory, the client's conditions and the locks, and set the options
+ * of the write.  IS_UNKNOWN: the error is answered.
  */
 static enum presence
 check_target(struct request *request, const char *uri, struct knarr_write_options *options)
@@ -204,7 +215,8 @@ check_target(struct request *request, const char *uri, struct knarr_write_option
     if (presence == IS_DIRECTORY)
         webdav_not_allowed(request, "a directory is not replaced by a file");
     else if (presence != IS_UNKNOWN && webdav_permits(request, uri, presence, options) &&
-        (presence == IS_FILE || webdav_has_parent(request, uri)))
+        (presence == IS_FILE || webdav_has_parent(request, uri)) &&
+        webdav_begin_change(request, uri, webdav_reach_of_write(presence)))
         return presence;
     return IS_UNKNOWN;
 }
@@ -265,11 +277,16 @@ webdav_put(struct request *request)
     free(uri);
 }
 
+/* A slow upload keeps nobody from locking the file: it is refused at its end instead. */
 static bool
 choose_file(struct request *request, struct destination *to)
 {
+    bool is_chosen;
+
     to->uri = access_admits(request) ? uri_of(request) : NULL;
-    return to->uri && check_target(request, to->uri, &to->options) != IS_UNKNOWN;
+    is_chosen = to->uri && check_target(request, to->uri, &to->options) != IS_UNKNOWN;
+    webdav_end_changes(request);
+    return is_chosen;
 }
 
 void

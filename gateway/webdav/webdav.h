@@ -10,13 +10,13 @@
  * A proxy may serve us below a prefix such as /knarr, which it removes from the request's path.
  * The addresses in an answer then need the prefix, and those in Destination and If may have it.
  *
- * Every request for a lock succeeds, because some clients write only with a lock.  A lock does not
- * stop other clients.
+ * A handler calls webdav_begin_change() before it changes anything, so that locks are honoured.
  */
 
 #include "base/bytes.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
+#include "gateway/webdav/lock_table.h"
 
 /* ---- the handlers ------------------------------------------------------------------------ */
 
@@ -66,6 +66,29 @@ bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result 
  */
 bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_write_options *);
 
+/* ---- webdav/lock.c ------------------------------------------------------------------------ */
+
+/*
+ * Check the locks before a change, and grant no new ones against it until webdav_end_changes().
+ * Never blocks.  False: 423 is the answer.
+ */
+bool webdav_begin_change(struct request *, const char *uri, enum lock_reach);
+void webdav_end_changes(struct request *);
+
+static inline enum lock_reach
+webdav_reach_of_write(enum presence presence)
+{
+    return presence == IS_FILE || presence == IS_DIRECTORY ? ALTERS_SELF
+                                                           : ALTERS_SELF | ALTERS_PARENT;
+}
+
+/* End the locks of what a change has removed, as lock_table_forget() does. */
+void webdav_forget_locks(const struct request *, const char *uri, enum lock_reach);
+/* Return true if a lock with this token covers the URI. */
+bool webdav_has_lock(const struct request *, const char *uri, struct view token);
+/* Add the value of the property lockdiscovery. */
+void webdav_add_locks(struct bytes *, const struct request *, const char *uri);
+
 /* ---- webdav/put.c ------------------------------------------------------------------------- */
 
 /*
@@ -91,7 +114,8 @@ enum { WEBDAV_NAMES_MAX = 64 };
 struct webdav_body {
     char *names[WEBDAV_NAMES_MAX]; /* "DAV:\ngetetag", or "name" without a namespace */
     size_t count;
-    bool wants_names;   /* of all properties, without values */
+    bool wants_names; /* of all properties, without values */
+    bool wants_shared_lock;
     struct bytes owner; /* text of <owner>, terminated, or empty */
     struct bytes time;  /* text of WINDOWS_TIME */
 };

@@ -49,6 +49,8 @@ on_begin(void *context, const char *name, const char **attributes)
             body->names[body->count++] = memory_copy(name, strlen(name));
     } else if (strcmp(name, "DAV:\npropname") == 0) {
         body->wants_names = true;
+    } else if (!self->owner && strcmp(name, "DAV:\nshared") == 0) {
+        body->wants_shared_lock = true;
     } else if (!self->prop && strcmp(name, "DAV:\nprop") == 0) {
         self->prop = self->depth;
     } else if (!self->owner && strcmp(name, "DAV:\nowner") == 0) {

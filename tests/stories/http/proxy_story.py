@@ -18,7 +18,7 @@ import xml.etree.ElementTree
 import pytest
 
 from support import TIMEOUT_SECONDS, content_of, document, has, s3_api, same, until
-from support.gateway import FEW_DESCRIPTORS, ask, certify, dav, gateway_of, on_primary, serve, user_key
+from support.gateway import FEW_DESCRIPTORS, ask, certify, dav, gateway_of, lock_body, on_primary, serve, user_key
 from support.processes import has_ended
 
 MIB = 1 << 20
@@ -160,8 +160,9 @@ def test_webdav_names_the_path_that_the_client_sees(site):
         top, headers = prefix + "/webdav/resources/", {"X-API-Key": key, **headers}
         same(hrefs(dav(site, "PROPFIND", "", **headers)), [top, top + "a"], headers)
         same(hrefs(dav(site, "PROPPATCH", "a", b"", **headers)), [top + "a"])
-        same(hrefs(dav(site, "LOCK", "a", b"", **headers))[-1], top + "a")
-        condition = "<%sa> ([%s])" % (top, dav(site, "GET", "a", **headers).headers["ETag"])
+        lock = dav(site, "LOCK", "a", lock_body(), **headers)
+        same(hrefs(lock)[-1], top + "a")
+        condition = "<%sa> (%s [%s])" % (top, lock.headers["Lock-Token"], dav(site, "GET", "a", **headers).headers["ETag"])
         same(dav(site, "MOVE", "a", Destination="https://files.example.com" + top + "Icon%0d", If=condition, **headers).status, 201, headers)
         same(dav(site, "MOVE", "Icon\r", Destination="/webdav/resources/a", **headers).status, 201, "the page names no prefix")
 

@@ -145,8 +145,15 @@ def test_davfs2_mounts_the_server(site):
 
 
 def test_litmus_finds_no_mistake_with_files_and_copies(site):
-    """The standard, as the authors of neon test it. Its other parts are about locks that keep clients away, and
-    properties that clients set."""
+    """The standard, as the authors of neon test it. Its other parts are about locks, and about properties that clients set."""
     serve(site)
     output = run(site, "env", "TESTS=basic copymove http", "litmus", site.url + "/webdav/resources/")
     assert (output.count("100.0%"), "FAIL" in output or "WARNING" in output) == (3, False), output
+
+
+def test_litmus_finds_no_mistake_with_locks(site):
+    """Three of its steps end by setting a property of their own, which knarr refuses to everybody."""
+    serve(site)
+    output = run(site, "env", "TESTS=locks", "litmus", site.url + "/webdav/resources/", code=1)
+    assert re.findall(r"(?:FAIL|WARNING) ?(?:\((\w+).*: (\d+) )?", output) == [("PROPPATCH", "403")] * 3, output
+    assert "38 passed" in output

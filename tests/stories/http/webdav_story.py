@@ -9,7 +9,7 @@ import xml.etree.ElementTree
 import pytest
 
 from support import ROOT, tree, until
-from support.gateway import ask, connect, dav, destination, gateway_of, on_primary, serve
+from support.gateway import ask, connect, dav, destination, gateway_of, lock_body, on_primary, serve
 
 DAV = "/webdav/resources/"
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
@@ -31,8 +31,8 @@ def statuses(site, agfs=None):
             (400, "COPY", "a", None, {}), (400, "COPY", "a", None, {"Destination": "/elsewhere"}),
             (400, "COPY", "a", None, {"Destination": "/webdav/resources/%2e%2e/user"}),
             (404, "MOVE", "no", None, destination(site, "x")), (201, "MOVE", "a", None, destination(site, "x")),
-            (204, "MOVE", "d", None, destination(site, "x")), (200, "LOCK", "x", b"", {}), (201, "LOCK", "new", b"", {}),
-            (204, "UNLOCK", "new", None, {}), (207, "PROPPATCH", "x", b"", {}), (405, "DELETE", "", None, {}),
+            (204, "MOVE", "d", None, destination(site, "x")), (201, "LOCK", "new", lock_body(), {}),
+            (400, "UNLOCK", "new", None, {}), (207, "PROPPATCH", "x", b"", {}), (405, "DELETE", "", None, {}),
             (400, "PROPFIND", "", b'<!DOCTYPE a [<!ENTITY b "c">]><a>&b;</a>', {}),
             (204, "DELETE", "x", None, {}), (404, "DELETE", "x", None, {}),
             (201, "PUT", "y", b"3", {"X-OC-Mtime": "1"}), (204, "PUT", "y", b"4", {"X-OC-Mtime": "2"}),
@@ -162,11 +162,11 @@ def test_a_change_with_a_condition_spares_a_newer_file(site):
     now = dav(site, "HEAD", "a").headers
     for method in ("PUT", "DELETE", "MOVE"):
         for condition in ({"If-Match": old}, {"If-None-Match": now["ETag"]}, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"},
-                          {"If": "(<opaquelocktoken:1> [%s])" % old}, {"If": "</webdav/resources/a> (Not [%s])" % now["ETag"]}):
+                          {"If": "(Not <DAV:no-lock> [%s])" % old}, {"If": "</webdav/resources/a> (Not [%s])" % now["ETag"]}):
             assert dav(site, method, "a", **destination(site, "b"), **condition).status == 412, (method, condition)
     for method, name in ("PUT", "b"), ("MKCOL", "b"), ("LOCK", "b"), ("GET", "a"):
         assert dav(site, method, name, If_Match=old).status == 412, method
-    assert dav(site, "GET", "a", If="([%s]) (<opaquelocktoken:1> [%s])" % (old, now["ETag"])).status == 200
+    assert dav(site, "GET", "a", If="([%s]) (Not <DAV:no-lock> [%s])" % (old, now["ETag"])).status == 200
     assert on_primary(site) == {b"a": b"22"}
     assert dav(site, "PUT", "a", b"333", If_Unmodified_Since=now["Last-Modified"]).status == 204
     assert dav(site, "DELETE", "a", If_Match=dav(site, "HEAD", "a").headers["ETag"]).status == 204
@@ -223,8 +223,10 @@ def test_every_name_that_the_disk_takes_can_be_stored_listed_copied_and_moved(si
         assert [dav(site, "MKCOL", name).status, dav(site, "PUT", path, b"0").status, dav(site, "PUT", path, b"1").status,
                 dav(site, "COPY", path, **destination(site, path + b"c")).status,
                 dav(site, "MOVE", path + b"c", **destination(site, path + b"m")).status,
-                dav(site, "LOCK", path + b"l").status, dav(site, "COPY", name, **destination(site, name + b"d")).status,
-                dav(site, "MOVE", name + b"d", **destination(site, name)).status] == [201, 201, 204, 201, 201, 201, 201, 204], name
+                (lock := dav(site, "LOCK", path + b"l", lock_body())).status,
+                dav(site, "UNLOCK", path + b"l", Lock_Token=lock.headers["Lock-Token"]).status,
+                dav(site, "COPY", name, **destination(site, name + b"d")).status,
+                dav(site, "MOVE", name + b"d", **destination(site, name)).status] == [201, 201, 204, 201, 201, 201, 204, 201, 204], name
         files = {name: None, path: b"1", path + b"m": b"1", path + b"l": b""}
         assert (on_primary(site), dav(site, "GET", path).body) == (files, b"1")
         listed = xml.etree.ElementTree.fromstring(dav(site, "PROPFIND", name).body).iter("{DAV:}href")

@@ -5,7 +5,7 @@ import os
 import urllib.parse
 
 from support import MIB, until
-from support.gateway import addresses, ask, connect, dav, on_primary, serve, user_key
+from support.gateway import addresses, ask, connect, dav, lock_body, on_primary, serve, user_key
 
 CONTENT = os.urandom(3 * MIB + 100)  # the last buffer is as small as the body of a quick write
 
@@ -70,6 +70,14 @@ def test_conditions_and_the_directory_are_checked_again_at_the_end(site):
     assert dav(site, "DELETE", "d").status == 204
     assert upload.end() == 409
     assert list(on_primary(site)) == [b"a"]
+
+
+def test_an_upload_does_not_replace_a_file_that_was_locked_meanwhile(site):
+    serve(site)
+    upload = Upload(site, "a")
+    token = dav(site, "LOCK", "a", lock_body()).headers["Lock-Token"]
+    assert (upload.end(), dav(site, "GET", "a").body) == (423, b"")
+    assert Upload(site, "a", If=f"({token})").end() == 204
 
 
 def test_an_impossible_upload_gets_the_status_of_a_small_one(site):

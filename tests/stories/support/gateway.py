@@ -112,6 +112,10 @@ def destination(site, path, **headers):
     return {"Destination": site.url + "/webdav/resources/" + urllib.parse.quote(path), **headers}
 
 
+def lock_body(scope="exclusive"):
+    return f'<lockinfo xmlns="DAV:"><lockscope><{scope}/></lockscope><locktype><write/></locktype><owner>editor</owner></lockinfo>'
+
+
 def on_primary(site, path=""):
     return tree(site.path("data/viking/default/resources", path))
 
