@@ -31,6 +31,7 @@ static const struct key backups_keys[] = {
     { ROW_ALLOWED("items", KEY_LIST) },
     /* How OpenViking 0.5.1 and later record pending changes.  knarr has its journal. */
     { ROW_ALLOWED("provider", KEY_TEXT) },
+    { ROW_ALLOWED("instance", KEY_TEXT) },
     { ROW_ALLOWED("initial_partitions", KEY_NUMBER), .least = 1, .most = 1024 },
     { ROW_ALLOWED("checkpoint_interval_secs", KEY_NUMBER), .least = 60, .most = INT64_MAX,
         .unit = "seconds" },

@@ -127,6 +127,7 @@ static const struct key item_keys[] = {
     { ROW_NUMBER("away_days", item, away_days, 0, 0, 3650, "days") },
     { ROW_ALLOWED("local", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("localfs", KEY_OBJECT), .may_be_null = true },
+    { ROW_ALLOWED("local_to_nas", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("memory", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("memfs", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("null", KEY_OBJECT) },

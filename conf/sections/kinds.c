@@ -30,6 +30,7 @@ static const struct object flaky = OBJECT("a flaky backup", flaky_keys);
 const struct kind kinds[] = {
     { "local", "local", &local },
     { "localfs", "local", &local },
+    { "local_to_nas", "local", &local },
     { "memory", "memory", &memory },
     { "memfs", "memory", &memory },
     { "null", "null", &nothing },

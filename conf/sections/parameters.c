@@ -198,14 +198,15 @@ parameters_fini(struct parameters *self)
 
 /*
  * Return true if OpenViking may ignore the directory in the key `used`.  No version reads
- * `local_dir` of the backend "local".  Only 0.5.1 and later read `params`.
+ * `local_dir` of "local" or "local_to_nas".  Only 0.5.1 and later read `params`.
  */
 static bool
 openviking_may_ignore(const struct kind *kind, const char *used, const struct parameters *given)
 {
     const bool has_only_local_dir = given->local_dir && !given->workspace;
 
-    return strcmp(used, "params") == 0 || (strcmp(kind->name, "local") == 0 && has_only_local_dir);
+    return strcmp(used, "params") == 0 ||
+        (strcmp(kind->name, "localfs") != 0 && has_only_local_dir);
 }
 
 void

@@ -21,6 +21,8 @@ read_primary(struct conf_reader *self, json_t *value, const struct json_path *wh
     struct shown shown;
 
     (void) unused;
+    if (kind && strcmp(kind, "local_to_nas") == 0) /* in OpenViking, it only tunes searches */
+        return;
     for (size_t i = 0; primary_kinds[i]; i++)
         guess_try(&guess, primary_kinds[i]);
     if (!kind || guess.distance != 0 || strcmp(guess.best, kind) != 0) {
@@ -244,5 +246,5 @@ read_top(struct conf_reader *self, json_t *json)
         read_object(self, storage_json, &where, &storage, conf);
     resolve_workspace(self, &where);
     read_agfs(self, object_in(storage_json, "agfs"), &(struct json_path){ &where, "agfs", 0 });
-    resolve_key(self);
+    resolve_key(self, object_in(json, "encryption"));
 }

@@ -26,7 +26,7 @@ extern const struct object top_object, server_object, encryption_object, backups
 void read_top(struct conf_reader *, json_t *);
 void read_worker(struct conf_reader *, json_t *); /* for the configuration of a worker */
 void read_encryption(struct conf_reader *, json_t *);
-void resolve_key(struct conf_reader *); /* after all other sections */
+void resolve_key(struct conf_reader *, const json_t *encryption); /* after all other sections */
 void read_backups(struct conf_reader *, json_t *, const struct json_path *);
 void read_items(struct conf_reader *, json_t *, const struct json_path *);
 void read_item(struct conf_reader *, json_t *, const struct json_path *, void *unused);

@@ -63,6 +63,21 @@ the_settings_of_a_newer_openviking_are_understood(void)
 }
 
 static void
+a_nas_of_openviking_is_a_local_directory(void)
+{
+    struct parsed parsed = parse_text(
+        "{\"storage\": {\"agfs\": {\"backend\": \"local_to_nas\", \"backups\": {"
+        "\"provider\": \"cache\", \"instance\": \"default\", \"items\": [{\"name\": \"nas\", "
+        "\"backend\": \"local_to_nas\", \"local_to_nas\": {\"workspace\": \"/mnt/nas\"}}]}}}}");
+
+    expect_problems(&parsed, (const char *const[]){ NULL });
+    check(strcmp(parsed.conf->primary.kind, "local") == 0);
+    check(strcmp(parsed.conf->backups->kind, "local") == 0);
+    check(strcmp(parsed.conf->backups->place, "/mnt/nas") == 0);
+    parsed_free(&parsed);
+}
+
+static void
 an_ignored_key_never_puts_a_backup_into_the_workspace(void)
 {
     static const struct {
@@ -357,6 +372,7 @@ static const struct test tests[] = {
     { "each setting reaches its field", each_setting_reaches_its_field },
     { "the settings of a newer OpenViking are understood",
         the_settings_of_a_newer_openviking_are_understood },
+    { "a NAS of OpenViking is a local directory", a_nas_of_openviking_is_a_local_directory },
     { "an ignored key never puts a backup into the workspace",
         an_ignored_key_never_puts_a_backup_into_the_workspace },
     { "an empty object is all defaults", an_empty_object_is_all_defaults },

@@ -76,11 +76,45 @@ settings_parse_quietly(const char *text, const char *file)
     return conf;
 }
 
+static bool
+was_ignored(const struct conf_problem *problem)
+{
+    const struct view path = view_of(problem->path);
+
+    return (view_begins(path, "encryption.local") || view_begins(path, "encryption.vault")) &&
+        (strstr(problem->text, "is not a key of") || view_is(path, "encryption.local.root_key") ||
+            view_is(path, "encryption.vault.key_name"));
+}
+
+/*
+ * Return the kit's settings, on the heap. Up to 1.2, a server ignored what it did not know in the
+ * section of its key provider. We refuse such a setting, so it must not come back.
+ */
+static char *
+text_of_kit(const struct recovery *self)
+{
+    char *text = memory_print("%s", self->kit.settings);
+    struct conf_problems problems;
+    struct conf *conf;
+
+    conf_parse(&conf, text, strlen(text), self->kit.file, &problems);
+    for (size_t i = 0; i < problems.count; i++)
+        if (was_ignored(&problems.at[i]))
+            edit_text(&text, problems.at[i].path, NULL, &(struct report){});
+    conf_problems_free(&problems);
+    conf_free(&conf);
+    return text;
+}
+
 /* Return NULL without a kit, or if its settings are invalid on this machine. */
 static struct conf *
 settings_of_kit(const struct recovery *self)
 {
-    return self->kit.settings ? settings_parse_quietly(self->kit.settings, self->kit.file) : NULL;
+    char *text = self->kit.settings ? text_of_kit(self) : NULL;
+    struct conf *conf = text ? settings_parse_quietly(text, self->kit.file) : NULL;
+
+    free(text);
+    return conf;
 }
 
 bool
@@ -443,7 +477,7 @@ adapt_kit(struct recovery *self, const char *workspace)
 {
     enum outcome outcome;
 
-    self->text = memory_print("%s", self->kit.settings);
+    self->text = text_of_kit(self);
     remove_if_present(self,
         self->probe ? "storage.agfs.knarr.cluster" : "storage.agfs.knarr.openviking_config");
     if (!self->probe) /* a new node keeps its files in its own workspace */

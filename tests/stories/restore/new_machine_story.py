@@ -50,6 +50,24 @@ def test_a_kit_in_an_unknown_format_is_refused_and_stays(site):
     assert everything(site.path("a")) == before
 
 
+def test_settings_that_an_older_server_has_ignored_do_not_stop_the_recovery(site):
+    configure(site, backup("a", site.path("a")), encrypts=True)
+    site.start()
+    site.write("x", "x")
+    site.in_sync()
+    assert site.stop() == 0
+    kit = kit_of(site, "a")
+    settings = base64.b64decode(kit["settings"]).replace(b'"key_file"', b'"root_key": "%s", "novel": 1, "key_file"' % (b"ab" * 32))
+    store_kit(site, "a", {**kit, "settings": base64.b64encode(settings).decode()})
+    key = copy_key(site)
+    site.write_conf(settings.decode())
+    has(site.refused("config", "get", "storage.workspace", code=2), "encryption.local.root_key", "only from a file", "'novel' is not a key")
+    shutil.rmtree(site.path("machine"))
+    recover(site, "--key", key)
+    site.start()
+    assert site.knarr("cat", "x") == "x"
+
+
 def all_settings(site, encrypts):
     os.mkdir(site.path("photos"))
     replace(site.path("photos/1.jpg"), "photo")
