@@ -240,6 +240,7 @@ int
 worker_prune(const struct conf *conf, const struct prune_request *request)
 {
     const char *uri = request->uri, *time = request->time;
+    const uint64_t now_ns = clock_wall_ns();
     char path[PATH_BYTES_MAX + 1] = "";
     struct prune_scope scope = { .path = uri && !path_flaw(view_of(uri)) ? uri : path };
     struct report report;
@@ -248,10 +249,10 @@ worker_prune(const struct conf *conf, const struct prune_request *request)
         fprintf(stderr, "knarr-worker: '%s' " MOMENT_AMBIGUOUS "\n", time);
         return EXIT_USAGE;
     }
-    if (!moment_parse(time, clock_wall_ns(), &scope.before_ns) ||
-        scope.before_ns > clock_wall_ns()) {
-        fprintf(stderr, "knarr-worker: '%s' is not a past time. Examples: " MOMENT_EXAMPLES "\n",
-            time);
+    if (!moment_parse(time, now_ns, &scope.before_ns) || scope.before_ns > now_ns) {
+        const char *flaw = moment_flaw(time, now_ns);
+
+        fprintf(stderr, "knarr-worker: '%s' %s\n", time, flaw ? flaw : "is in the future");
         return EXIT_USAGE;
     }
     if (uri && scope.path != uri &&

@@ -247,7 +247,7 @@ option_period(const struct call *call, const char *text, struct period *period)
     const uint64_t now_ns = clock_wall_ns();
 
     if (!moment_parse(text, now_ns, &period->first_ns))
-        call_usage(call, "'%s' is not a time. Examples: " MOMENT_EXAMPLES, text);
+        call_usage(call, "'%s' %s", text, moment_flaw(text, now_ns));
     else if (!moment_parse_at(text, now_ns, &period->last_ns))
         call_usage(call, "'%s' is in the future", text);
     else

@@ -4,6 +4,7 @@
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "base/names/moment.h"
 #include "base/names/utf8.h"
 
 #include <inttypes.h>
@@ -136,23 +137,6 @@ text_duration(uint64_t ms, char into[TEXT_FIELD_BYTES])
     return into;
 }
 
-/* Return true if the clocks go back, so that they show this local time twice. */
-static bool
-is_ambiguous(time_t seconds, const struct tm *parts)
-{
-    for (time_t day = -86400; day <= 86400; day += 2 * 86400) {
-        struct tm other = *parts;
-        long offset;
-
-        clock_local(seconds + day, &other);
-        offset = other.tm_gmtoff;
-        clock_local(seconds + parts->tm_gmtoff - offset, &other);
-        if (offset != parts->tm_gmtoff && other.tm_gmtoff == offset)
-            return true;
-    }
-    return false;
-}
-
 static const char *
 local_time(uint64_t wall_ns, const char *fraction, char into[TEXT_FIELD_BYTES])
 {
@@ -162,7 +146,7 @@ local_time(uint64_t wall_ns, const char *fraction, char into[TEXT_FIELD_BYTES])
 
     if (!clock_local(seconds, &parts) || strftime(clock, sizeof clock, "%F %T", &parts) == 0)
         return strcpy(into, "?");
-    if (is_ambiguous(seconds, &parts))
+    if (moment_occurs_twice(&parts))
         strftime(zone, sizeof zone, "%z", &parts);
     snprintf(into, TEXT_FIELD_BYTES, "%s%.10s%s", clock, fraction, zone);
     return into;

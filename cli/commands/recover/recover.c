@@ -551,14 +551,13 @@ option_mistake(struct recovery *self)
         return "--unlisted cannot be combined with --consistent or --at";
     if (!self->at && (self->overwrites || self->trusts_kit))
         return self->overwrites ? "--overwrite needs --at" : "--trust-kit needs --at";
-    if (self->at && !moment_parse_at(self->at, clock_wall_ns(), &self->at_ns))
-        return "--at needs a time in the past, such as " MOMENT_EXAMPLES;
     return recovery_key_mistake(self);
 }
 
 enum exit_code
 run_recover(struct call *call)
 {
+    struct period period = {};
     const char *mistake;
     enum exit_code code;
 
@@ -570,6 +569,9 @@ run_recover(struct call *call)
         mistake = option_mistake(&recovery_given);
     if (mistake)
         return call_usage(call, "%s", mistake);
+    if (recovery_given.at && !option_period(call, recovery_given.at, &period))
+        return EXIT_USAGE;
+    recovery_given.at_ns = period.last_ns;
     if (!recovery_given.location &&
         !options_refuse(call, with_location_options, "needs --location with a directory or a URL"))
         return EXIT_USAGE;

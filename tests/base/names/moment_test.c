@@ -2,6 +2,7 @@
 #include "tests/check.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #define SECOND UINT64_C(1000000000)
@@ -19,7 +20,7 @@ move_to_berlin(void)
 }
 
 static void
-a_time_is_as_long_as_its_last_unit(void)
+each_spelling_gives_its_period(void)
 {
     const struct {
         const char *text;
@@ -27,7 +28,42 @@ a_time_is_as_long_as_its_last_unit(void)
     } rows[] = {
         { "today", midnight_ns, 24 * HOUR },
         { "yesterday", midnight_ns - 25 * HOUR, 25 * HOUR },
-        { "yesterday 23:00", midnight_ns - HOUR, 60 * SECOND },
+        { "yesterday 23:00", midnight_ns - HOUR, 1 },
+        { "2026-10-25 01:59", midnight_ns - 23 * HOUR - 60 * SECOND, 1 },
+        { "2026-10-25 03:00", midnight_ns - 21 * HOUR, 1 },
+        { "2026-10-25 02:00+0100", midnight_ns - 22 * HOUR, 1 },
+        { "2026-10-25 18:00-05:00", midnight_ns, 1 },
+        { "2026-10-25T03:00-05:00", midnight_ns - 15 * HOUR, 1 },
+        { "2026-10-25 03:00-0500", midnight_ns - 15 * HOUR, 1 },
+        { "2026-10-25 03:00:00-05:00", midnight_ns - 15 * HOUR, SECOND },
+        { "now", now_ns, 1 },
+        { "12:00", midnight_ns + 12 * HOUR, 1 },
+        { "6:00", midnight_ns + 6 * HOUR, 1 },
+        { "02:00", midnight_ns + 2 * HOUR, 1 },
+        { "13:00", midnight_ns - 11 * HOUR, 1 },
+        { "1 second ago", now_ns - SECOND, 1 },
+        { "120 minutes ago", now_ns - 2 * HOUR, 1 },
+        { "60 min ago", now_ns - HOUR, 1 },
+        { "2 hours ago", now_ns - 2 * HOUR, 1 },
+        { "3 days ago", now_ns - 72 * HOUR, 1 },
+        { "1 week ago", now_ns - 168 * HOUR, 1 },
+        { "2 months ago", now_ns - (61 * 24 + 1) * HOUR, 1 },
+        { "1 year ago", now_ns - 365 * 24 * HOUR, 1 },
+        { "Mon Oct 26 00:00:00 CET 2026", midnight_ns, SECOND },
+        { "Sun Oct 25 23:00:00 UTC 2026", midnight_ns, SECOND },
+        { "Sun Oct  4 23:00:00 GMT 2026", midnight_ns - 21 * 24 * HOUR, SECOND },
+        { "Sun Oct 25 02:00:00 CEST 2026", midnight_ns - 23 * HOUR, SECOND },
+        { "Sun Oct 25 02:00:00 CET 2026", midnight_ns - 22 * HOUR, SECOND },
+        { "Mon Oct 26 02:00:00 +03 2026", midnight_ns, SECOND },
+        { "Mon Oct 26 12:00:00 AM CET 2026", midnight_ns, SECOND },
+        { "Sun Oct 25 11:00:00 PM UTC 2026", midnight_ns, SECOND },
+        { "Sun 25 Oct 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
+        { "Sunday 25 October 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
+        { "Sun 25 Oct 2026 23:00:00 CET", midnight_ns - HOUR, SECOND },
+        { "Sun 25 Oct 23:00:00 CET 2026", midnight_ns - HOUR, SECOND },
+        { "Sunday, 25 October, 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
+        { "Sunday, October 25, 2026 PM11:00:00 CET", midnight_ns - HOUR, SECOND },
+        { "Mon, 26 Oct 2026 00:00:00 +0100", midnight_ns, SECOND },
         { "2026-10-25", midnight_ns - 25 * HOUR, 25 * HOUR },
         { "2026-10-26 01:00:02", midnight_ns + HOUR + 2 * SECOND, SECOND },
         { "2026-10-26T00:00:00.25Z", midnight_ns + HOUR + SECOND / 4, SECOND / 100 },
@@ -61,7 +97,8 @@ at_means_the_end_of_a_time_but_never_the_future(void)
 
     move_to_berlin();
     check(moment_parse_at("yesterday", now_ns, &at_ns) && at_ns == midnight_ns - 1);
-    check(moment_parse_at("2026-10-26 12:00", now_ns, &at_ns) && at_ns == now_ns);
+    check(moment_parse_at("2026-10-26 12:00:00", now_ns, &at_ns) && at_ns == now_ns);
+    check(moment_parse_at("2026-10-26 11:00", now_ns, &at_ns) && at_ns == midnight_ns + 11 * HOUR);
     check(!moment_parse_at("2026-10-26 12:01", now_ns, &at_ns));
 }
 
@@ -70,10 +107,49 @@ other_texts_are_refused(void)
 {
     static const char *const texts[] = { "", "h", "5", "-1h", " 1h", "2y", "20261026", "yesterdays",
         "2026-02-30", "2026-01-01 10", "1969-12-31", "9999999999999999999", "6M", "6mi", "1y6mo",
-        "690mo" };
+        "690mo", "2026-10-20-10:02", "yesterday-10:02", "2026-10-20-1002", "2026-10-20+02",
+        "2026-10-20Z", "2026-10-20 +0200", "2026-10-20 10:00-1830", "10:00-11:00", "10:00Z",
+        "24:00", "10:2", "10:02 PM", "6 m ago", "2 hours", "2 hours ago ", "an hour ago",
+        "99 years ago", "nowhere", "Mon Oct 26 00:00:00 EST 2026", "Mon Oct 26 00:00:00 CEST 2026",
+        "Tue Oct 26 00:00:00 CET 2026", "Mon Oct 26 00:00:00 2026", "Mon Oct 26 00:00:00 CET",
+        "Mon Feb 30 00:00:00 UTC 2026", "Mon Oct 26 13:00:00 PM CET 2026" };
 
+    move_to_berlin();
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         check(!moment_parse(texts[i], now_ns, &(uint64_t){ 0 }));
+}
+
+static void
+a_time_that_could_be_misread_is_refused_with_the_reason(void)
+{
+    static const char *const rows[][2] = {
+        { "2026-10-25 02:00", "occurs twice" },
+        { "yesterday 02:59:59", "occurs twice" },
+        { "2026-03-29 02:30", "clocks skip it" },
+        { "2026-10-20 10:00-11:00", "a range" },
+    };
+
+    move_to_berlin();
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        check(!moment_parse(rows[i][0], now_ns, &(uint64_t){ 0 }));
+        check(strstr(moment_flaw(rows[i][0], now_ns), rows[i][1]));
+    }
+    check(strstr(moment_flaw("02:30", midnight_ns), "occurs twice"));
+    check(!moment_flaw("02:30", now_ns));
+}
+
+/* In Havana, the clocks skip the first hour of a day in March, and repeat it in November. */
+static void
+a_day_needs_no_zone_where_the_clocks_change_at_midnight(void)
+{
+    struct period day;
+
+    setenv("TZ", "CST5CDT,M3.2.0/0,M11.1.0/1", 1);
+    check(moment_parse_period("2026-03-08", now_ns, &day));
+    check(day.last_ns + 1 - day.first_ns == 23 * HOUR);
+    check(moment_parse_period("2025-11-02", now_ns, &day));
+    check(day.last_ns + 1 - day.first_ns == 25 * HOUR);
+    check(!moment_flaw("2026-01-05 03:00-05:00", now_ns));
 }
 
 static void
@@ -97,10 +173,14 @@ only_a_bare_m_is_ambiguous(void)
 }
 
 static const struct test tests[] = {
-    { "a time is as long as its last unit", a_time_is_as_long_as_its_last_unit },
+    { "each spelling gives its period", each_spelling_gives_its_period },
     { "--at means the end of a time, but never the future",
         at_means_the_end_of_a_time_but_never_the_future },
     { "other texts are refused", other_texts_are_refused },
+    { "a time that could be misread is refused with the reason",
+        a_time_that_could_be_misread_is_refused_with_the_reason },
+    { "a day needs no zone where the clocks change at midnight",
+        a_day_needs_no_zone_where_the_clocks_change_at_midnight },
     { "a month that is too short gives its last day",
         a_month_that_is_too_short_gives_its_last_day },
     { "only a bare m is ambiguous", only_a_bare_m_is_ambiguous },

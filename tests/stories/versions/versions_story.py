@@ -208,7 +208,7 @@ def test_wrong_settings_and_wrong_times_are_refused(site):
     has(site.refused("restore", "--all", "--from", "b", "--at", "2020-01-01 10:02"), "no complete history")
     has(site.refused("restore", "--all", "--from", "b", "--at", "2199-01-01", code=2), "future")
     has(site.refused("restore", "--all", "--from", "b", "--at", "1h", "--missing", code=2), "--missing")
-    for wrong in ("soon", "5", "-1h", "2026-02-30", "2026-01-01 25:00", "2026-01-01 10", "99999999999999999999d"):
+    for wrong in ("soon", "5", "-1h", "2026-02-30", "2026-01-01 25:00", "2026-01-01 10", "2026-01-01-10:02", "99999999999999999999d"):
         has(site.refused("restore", "--all", "--from", "b", "--at", wrong, code=2), "is not a time")
 
 
