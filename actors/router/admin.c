@@ -304,6 +304,7 @@ on_watcher_report(void *arg, struct envelope *envelope)
     m.held_paths = head_of(m.held_paths, FOLDER_LIST_BYTES);
     m.left_out_paths = head_of(m.left_out_paths, FOLDER_LIST_BYTES);
     m.incomplete_path = head_of(m.incomplete_path, FOLDER_TROUBLE_BYTES);
+    m.locked_path = head_of(m.locked_path, FOLDER_TROUBLE_BYTES);
     m.busy_paths = head_of(m.busy_paths, FOLDER_LIST_BYTES);
     m.held_replacements = head_of(m.held_replacements, FOLDER_LIST_BYTES);
     m.held_removals = head_of(m.held_removals, FOLDER_LIST_BYTES);

@@ -706,6 +706,11 @@ assess_watcher(const struct folder_facts *folder, size_t index, struct health *h
             "the copy lacks an ACL or an extended attribute of %" PRIu64 " %s %s/%s",
             folder->incomplete, folder->incomplete == 1 ? "path:" : "paths, such as",
             folder->directory[1] ? folder->directory : "", folder->incomplete_path);
+    if (folder->locked > 0)
+        add_for_folder(health, folder, HEALTH_FOLDER_LOCKED, nullptr,
+            "%s%s%s%s locked, and everything there had been sent", folder->directory,
+            *folder->locked_path && folder->directory[1] ? "/" : "", folder->locked_path,
+            folder->locked == 1 ? " is" : " and other directories are");
     free(names);
 }
 

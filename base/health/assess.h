@@ -106,6 +106,8 @@ struct folder_facts {
     const char *left_out_in;   /* the first of them, below the folder, a line each */
     uint64_t incomplete;       /* entries whose rows lack an ACL or an extended attribute */
     const char *incomplete_path; /* one of them, below the folder */
+    uint64_t locked;             /* directories that fscrypt has locked, with nothing unsent */
+    const char *locked_path;     /* one of them, below the folder; "" is the top */
     const char *busy_path;       /* a backup cannot read it before it changes again; or NULL */
     uint64_t lost; /* files that were removed or overwritten in one large loss; or 0 */
     const struct loss_plan *loss; /* what is left to do about that; see loss.h */
@@ -176,7 +178,7 @@ struct health_facts {
     size_t place_count;
     const struct folder_facts *folders;
     size_t folder_count;
-    const char *unwatched_alarm; /* the URI of a copy whose folder the settings lack; or NULL */
+    const char *unwatched_alarm;  /* the URI of a copy whose folder the settings lack; or NULL */
     const char *unwatched_copies; /* the URIs of such copies without an alarm, a line each */
     /* The program that takes snapshots of OpenViking's index does not report. */
     bool are_snapshots_silent;

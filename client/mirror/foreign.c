@@ -17,17 +17,41 @@ static const char *const remote_types[] = { "nfs", "nfs4", "cifs", "smb3", "afs"
     "fuse.kio-fuse", "fuse.ceph-fuse", "fuse.glusterfs", "fuse.juicefs", "fuse.s3fs", "fuse.s3ql",
     "fuse.gcsfuse", "fuse.google-drive-ocamlfuse", "fuse.onedriver" };
 
+/* The type "fuseblk" is missing, because its program has a local disk to itself. */
+static const char *const shared_types[] = { "fuse", "virtiofs", "9p", "vboxsf", "prl_fs", "drvfs",
+    "gfs2", "ocfs2", "gpfs", "beegfs", "pvfs2", "coda" };
+
+static bool
+has_type(const struct mount *mount, const char *const *types, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(mount->type, types[i]) == 0)
+            return true;
+    return false;
+}
+
+static bool
+is_remote(const struct mount *mount)
+{
+    return has_type(mount, remote_types, sizeof remote_types / sizeof *remote_types);
+}
+
 bool
 foreign_is_mount(const struct mounts *mounts, const char *path)
 {
     const struct mount *mount = mounts_find(mounts, path);
 
-    if (!mount || strcmp(mount->point, path) != 0)
-        return false;
-    for (size_t i = 0; i < sizeof remote_types / sizeof *remote_types; i++)
-        if (strcmp(mount->type, remote_types[i]) == 0)
-            return true;
-    return false;
+    return mount && strcmp(mount->point, path) == 0 && is_remote(mount);
+}
+
+bool
+foreign_is_shared(const struct mounts *mounts, const char *path)
+{
+    const struct mount *mount = mounts_find(mounts, path);
+
+    return mount &&
+        (is_remote(mount) || strncmp(mount->type, "fuse.", strlen("fuse.")) == 0 ||
+            has_type(mount, shared_types, sizeof shared_types / sizeof *shared_types));
 }
 
 bool

@@ -82,6 +82,8 @@ facts_of(struct journal *self, struct watched_folder *folder)
         .left_out_in = folder->left_out_paths,
         .incomplete = state == WATCHER_ALIVE ? folder->incomplete : 0,
         .incomplete_path = folder->incomplete_path,
+        .locked = state == WATCHER_ALIVE ? folder->locked : 0,
+        .locked_path = folder->locked_path,
         .busy_path = state == WATCHER_ALIVE ? find_busy_file(self, folder) : NULL,
         .trouble = state == WATCHER_ALIVE ? folder->trouble : "the watcher has not reported yet",
         .code = state == WATCHER_ALIVE ? folder->code : HEALTH_FOLDER_COMPARING };

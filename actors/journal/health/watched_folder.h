@@ -47,6 +47,8 @@ struct watched_folder {
     char left_out_paths[FOLDER_LIST_BYTES];
     uint64_t incomplete;
     char incomplete_path[FOLDER_TROUBLE_BYTES];
+    uint64_t locked;
+    char locked_path[FOLDER_TROUBLE_BYTES];
     char busy_paths[FOLDER_LIST_BYTES];
     char busy_path[PATH_BYTES_MAX + 1]; /* for the facts */
     struct only_copies only_copies;     /* likewise */

@@ -115,6 +115,12 @@ move_watches(struct watcher *self, const char *from, const char *to)
     }
 }
 
+void
+events_unwatch(struct watcher *self, const char *directory)
+{
+    move_watches(self, directory, nullptr);
+}
+
 /* Return the event's path, on the heap.  NULL: the directory is not watched any more. */
 static char *
 path_of(const struct watcher *self, const struct inotify_event *event)

@@ -12,10 +12,12 @@
  * The baseline lies in the catalog, so a new kind of line must raise the catalog's format.
  */
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
 #include "client/mirror/foreign.h"
 #include "client/mirror/watch/watcher.h"
+#include "client/tree/local.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -106,6 +108,7 @@ take_mount(struct watcher *self, const char *point, char *path)
     if (foreign_is_mount(&self->mounts, point) &&
         left_out_add_mount(self, path, source_at(self, path)->baseline != 0))
         return;
+    self->has_shared_source |= foreign_is_shared(&self->mounts, point);
     if (!strchr(path, '\n'))
         find_source(self, path);
 }
@@ -120,6 +123,7 @@ find_all(struct watcher *self)
     find_source(self, "");
     mounts_free(&self->mounts);
     mounts_read(&self->mounts);
+    self->has_shared_source = foreign_is_shared(&self->mounts, self->top);
     left_out_forget_mounts(self);
     for (size_t i = 0; i < self->mounts.count; i++) {
         char *point = self->mounts.at[i].point;
@@ -193,26 +197,43 @@ sources_follow_mounts(struct watcher *self)
         sources_read(self, false);
 }
 
-char *
-sources_find_renamed_top(struct watcher *self)
+static bool
+has_identity_of_top(struct watcher *self, int directory, const char *name)
 {
-    const uint64_t baseline = source_at(self, "")->baseline;
-    char *parent = view_dup(path_parent(view_of(self->top))), *found = NULL;
-    DIR *stream = baseline != 0 ? nofollow_list_typed(parent) : NULL;
+    const int fd = openat(directory, name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    const bool is_same =
+        fd >= 0 && keeps_inode_numbers(fd) && sources_identify(fd) == source_at(self, "")->baseline;
 
-    for (const struct dirent *entry; stream && !found && (entry = readdir(stream));) {
-        const int fd =
-            openat(dirfd(stream), entry->d_name, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd >= 0)
+        close(fd);
+    return is_same;
+}
 
-        if (fd >= 0 && keeps_inode_numbers(fd) && sources_identify(fd) == baseline)
-            found = memory_print("%s/%s", parent[1] ? parent : "", entry->d_name);
-        if (fd >= 0)
-            close(fd);
+char *
+sources_find_top(struct watcher *self, const char *directory, unsigned depth)
+{
+    DIR *stream = source_at(self, "")->baseline != 0 ? nofollow_list_typed(directory) : NULL;
+    char *found = NULL;
+
+    for (const char *name; !found && (name = local_next_name(stream));) {
+        AUTO_FREE char *path = memory_print("%s/%s", directory[1] ? directory : "", name);
+
+        if (depth > 1)
+            found = local_is_link(path) ? NULL : sources_find_top(self, path, depth - 1);
+        else if (has_identity_of_top(self, dirfd(stream), name))
+            found = memory_print("%s", path);
     }
     if (stream)
         closedir(stream);
-    free(parent);
     return found;
+}
+
+char *
+sources_find_renamed_top(struct watcher *self)
+{
+    AUTO_FREE char *parent = view_dup(path_parent(view_of(self->top)));
+
+    return sources_find_top(self, parent, 1);
 }
 
 bool

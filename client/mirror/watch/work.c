@@ -536,6 +536,8 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
         return true;
     if (!watch_reaches(self, job->path)) {
         sources_follow_mounts(self);
+        if (locked_hides(self, job->path, false))
+            return true;
         if (priority == URGENT && !protection_covers(self, job->path) &&
             sources_is_on_pool(self, job->path))
             clear_gone_path(self, job, priority); /* the parent's removal will not take it along */
@@ -544,6 +546,8 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     }
     exists = copy_stat_local(&self->plan, &item);
     sources_follow_mounts(self); /* only now: the entry may have gone with its disk just before */
+    if (locked_hides(self, job->path, exists))
+        return true;
     if (exists && item.is_directory)
         left_out_note_directory(self, &item);
     if (left_out_take(self, job->path))
@@ -583,7 +587,7 @@ is_slice_full(const struct watcher *self)
 static void
 send_paths(struct watcher *self, enum priority priority, size_t most)
 {
-    const uint64_t until_ms = clock_ms() + SLICE_MS;
+    const uint64_t began_ms = clock_ms(), until_ms = began_ms + SLICE_MS;
     struct watch_job **queue = &self->paths[priority], *job = *queue;
     bool is_complete[BATCH_REQUESTS], has_failed;
     uint64_t failed_ms;
@@ -593,6 +597,9 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
     for (; job && count < most && !error_of(self) && !is_slice_full(self) && clock_ms() < until_ms;
          job = job->hh.next)
         is_complete[count++] = examine(self, job, priority);
+    if (priority == BACKGROUND && self->has_ever_compared)
+        self->listing_ms +=
+            clock_ms() - began_ms; /* a first comparison also hashes all files here */
     send_plan(self);
     has_failed = error_of(self);
     failed_ms = clock_ms();
@@ -705,8 +712,9 @@ list_directory(struct watcher *self, enum priority priority)
     struct copy_item item = { .path = self->listings[priority]->path };
 
     copy_plan_clear(&self->plan);
-    if (!left_out_take(self, item.path) && watch_reaches(self, item.path) &&
-        copy_stat_local(&self->plan, &item) && item.is_directory) {
+    if (!left_out_take(self, item.path) && !locked_take_listing(self, item.path) &&
+        watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
+        item.is_directory) {
         events_watch(self, &item);
         serving_admit(self, item.path);
         copy_list_differences(&self->plan, &item, take_difference,
@@ -752,10 +760,12 @@ void
 work_step(struct watcher *self)
 {
     for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
-        const uint64_t until_ms = clock_ms() + SLICE_MS;
+        const uint64_t began_ms = clock_ms();
 
-        while (may_list(self, priority) && !self->plan.is_aborted && clock_ms() < until_ms)
+        while (
+            may_list(self, priority) && !self->plan.is_aborted && clock_ms() < began_ms + SLICE_MS)
             list_directory(self, priority);
+        self->listing_ms += priority == BACKGROUND ? clock_ms() - began_ms : 0;
         if (self->paths[priority])
             send_paths(self, priority, BATCH_REQUESTS);
     }
@@ -781,5 +791,6 @@ work_close(struct watcher *self)
     jobs_clear(&self->left_out);
     jobs_clear(&self->resending.busy);
     absences_clear(self);
+    locked_close(self);
     pace_close(self);
 }

@@ -1,21 +1,25 @@
-"""Network mounts and snapshots below a watched folder are left out, unless the copy has files from them."""
+"""Other file systems in a watched folder: network mounts and snapshots are left out, FUSE is polled, and a locked directory waits."""
 
 import contextlib
+import fcntl
 import os
 import shlex
 import shutil
 import signal
+import struct
 import subprocess
 
 import pytest
 
-from support import LeftOut, files_in, has, needs_private_mounts, until
-from support.folders import keeping, mirrored, rename, stopped, watching
+from support import LeftOut, clocks, files_in, has, needs_private_mounts, until
+from support.folders import MANY, await_ok, folder, keeping, mirrored, remove, rename, stopped, watching
 from support.health import ends_ok, expect, verdict
 from support.image import Image, reason_against_images, run
 from support.trees import URI, make, on, serve
 from support.versions import moment
 
+ADD_KEY, REMOVE_KEY, SET_POLICY = 0xc0506617, 0xc0406618, 0x800c6613  # of fscrypt
+HOME = {"ann/.profile": b"profile", "ann/thesis/1": b"chapter 1", "ann/thesis/2": b"chapter 2"}
 CLOUD = {"film": b"large", "music/song": b"s"}
 
 
@@ -155,4 +159,121 @@ def test_read_only_snapshots_are_left_out_and_other_subvolumes_are_not(site):
             include(site)
             site.knarr("wait")
         mirrored(site)
+        ends_ok(site)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("point", ["", "share"])
+def test_a_fuse_mount_is_polled(site, point):
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs faketime")
+    with mounted(site, point, kind="unknown"):
+        serve(site, keeping(site), knarr=folder(site, external=True))
+        site.start_client("folder", "watch", "source", LD_PRELOAD=clocks.LIBRARIES[0], FAKETIME="+0 x20", NO_FAKE_STAT="1")
+        await_ok(site)
+        make(site, {"new": b"from the other side"}, "cloud")
+        until(lambda: os.path.exists(on(site, "b1", point, "new")), "a poll finds the file")
+
+
+class Home:
+    """source/ann, encrypted with fscrypt. The methods ask the kernel for what a login and a logout do."""
+
+    def __init__(self, site, version):
+        self.disk, self.key = site.path("source"), os.urandom(64)
+        self.spec = struct.pack("II32s", version, 0, b"ann")
+        self.unlock()
+        os.mkdir(site.path("source/ann"))
+        policy = struct.pack("BBBB8s", 0, 1, 4, 3, b"ann") if version == 1 else struct.pack("BBBB4x16s", 2, 1, 4, 3, self.spec[8:24])
+        self.ask(SET_POLICY, policy, "ann")
+
+    def ask(self, request, argument, name=""):
+        fd, answer = os.open(os.path.join(self.disk, name), os.O_RDONLY), bytearray(argument)
+        try:
+            fcntl.ioctl(fd, request, answer)
+        finally:
+            os.close(fd)
+        return bytes(answer)
+
+    def unlock(self):
+        self.spec = self.ask(ADD_KEY, self.spec + struct.pack("II32x", len(self.key), 0) + self.key)[:40]
+
+    def lock(self):
+        """Returns True if no file is still in use."""
+        return self.ask(REMOVE_KEY, self.spec + bytes(24))[40] == 0
+
+
+@contextlib.contextmanager
+def encrypted_home(site, version=2):
+    reason = reason_against_images("ext4")
+    if reason:
+        raise LeftOut(reason)
+    with contextlib.closing(Image("ext4", site.path("source"), 32 << 20)) as image:
+        run("umount", image.mount_point)
+        run("tune2fs", "-O", "encrypt", image.file)
+        image.mount()
+        os.rmdir(site.path("source/lost+found"))
+        try:
+            home = Home(site, version)
+        except OSError as error:
+            raise LeftOut("needs fscrypt: %s" % error) from None
+        yield home
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_home_that_is_locked_at_a_boot_keeps_its_copy_and_is_followed_after_the_login(site, version):
+    with encrypted_home(site, version) as home:
+        watching(site, {**MANY, **HOME, "ann/.cache/old": b"c", "ann/thesis/1.tmp": b"t"}, exclude=[".cache", "*.tmp"])
+        with stopped(site):
+            make(site, {"ann/.cache/at/the/shutdown": b"c"})
+            assert home.lock()
+        for _ in range(2):
+            assert copied(site) == sorted({**MANY, **HOME})
+            expect(site, "folder_locked", URI, site.path("source/ann"))
+            ends_ok(site, "folder_locked")
+            with stopped(site):
+                pass
+        site.knarr("wait")
+        home.unlock()
+        make(site, {"ann/thesis/3": b"chapter 3"})
+        until(lambda: os.path.exists(on(site, "b1", "ann/thesis/3")), "the watcher notices the login")
+        remove(site, "ann/thesis/1")
+        until(lambda: not os.path.exists(on(site, "b1", "ann/thesis/1")), "the watcher gets events again")
+        ends_ok(site)
+
+
+@pytest.mark.parametrize("name", ["ann/thesis/1", "ann/thesis/new", "ann/new/file"])
+def test_a_locked_home_with_unsent_changes_is_a_problem_until_the_login(site, name):
+    with encrypted_home(site) as home:
+        watching(site, {**MANY, **HOME}, exclude=[".cache"])
+        with stopped(site):
+            make(site, {name: b"chapter X"})
+            assert home.lock()
+        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
+        with stopped(site):
+            pass
+        has(site.refused("wait"), "is locked")
+        assert sorted(files_in(on(site, "b1"))) == sorted({**MANY, **HOME})
+        home.unlock()
+        mirrored(site)
+        ends_ok(site)
+
+
+@pytest.mark.parametrize("top", ["source", "source/ann", "source/ann/work/thesis"])
+def test_a_logout_locks_a_folder_or_a_part_of_it_and_the_watcher_lets_go(site, top):
+    with encrypted_home(site) as home:
+        make(site, {"ann/work/thesis/part/1": b"chapter 1"})
+        serve(site, keeping(site))
+        site.knarr("folder", "add", top, URI)
+        before = copied(site)
+        home.lock()
+        expect(site, "folder_locked", URI)
+        until(lambda: "work" not in os.listdir(site.path("source/ann")) or home.lock(), "all names are scrambled")
+        assert copied(site) == before
+        with stopped(site):
+            pass
+        assert copied(site) == before
+        ends_ok(site, "folder_locked")
+        home.unlock()
+        make(site, {"ann/work/thesis/part/2": b"chapter 2"})
+        assert len(copied(site)) == 2
         ends_ok(site)
