@@ -71,8 +71,8 @@ log_put_text(struct log_line *line, const char *text)
 /* ---- quoting --------------------------------------------------------------------------------- */
 
 /*
- * Quoting of text from outside, and the reverse. The quote, the backslash, control characters and
- * invalid UTF-8 are escaped. Control characters include U+0080 to U+009F: some terminals obey them.
+ * Quoting of text from outside, and the reverse. The quote, the backslash and all that is not
+ * printable are escaped.
  */
 
 enum { QUOTE_BYTES = 1024, QUOTES = 8 };
@@ -104,21 +104,13 @@ log_unquote(const char **at)
     return *text;
 }
 
-static bool
-is_control(const char *at)
-{
-    const unsigned char first = (unsigned char) at[0];
-
-    return first < 0x20 || first == 0x7f || (first == 0xc2 && (unsigned char) at[1] < 0xa0);
-}
-
 /* Copy or escape a character. Returns its length in `at`. */
 static size_t
 quote_one(char into[8], const char *at)
 {
-    const size_t length = utf8_length(at);
+    const size_t length = utf8_printable_length(at);
 
-    if (length == 0 || is_control(at)) {
+    if (length == 0) {
         snprintf(into, 8, "\\x%02x", (unsigned) (unsigned char) *at);
         return 1;
     }
@@ -172,11 +164,8 @@ put_json_character(struct log_line *line, const char *at)
     if (*at == '"' || *at == '\\') {
         log_put_text(line, "\\");
         log_put(line, at, 1);
-    } else if ((unsigned char) *at < 0x20 || *at == 0x7f) {
-        snprintf(escaped, sizeof escaped, "\\u%04x", (unsigned) (unsigned char) *at);
-        log_put_text(line, escaped);
-    } else if ((unsigned char) at[0] == 0xc2 && (unsigned char) at[1] < 0xa0) {
-        snprintf(escaped, sizeof escaped, "\\u%04x", (unsigned) (unsigned char) at[1]);
+    } else if (utf8_printable_length(at) == 0) {
+        snprintf(escaped, sizeof escaped, "\\u%04x", (uint16_t) utf8_code_point(at));
         log_put_text(line, escaped);
     } else {
         log_put(line, at, length);
@@ -278,16 +267,6 @@ stamp(char into[STAMP_BYTES])
 }
 
 static void
-put_plain(struct log_line *line, const char *pairs)
-{
-    for (const char *at = pairs; *at; at++) {
-        const bool is_control = (unsigned char) *at < 0x20 || *at == 0x7f;
-
-        log_put(line, is_control ? "?" : at, 1);
-    }
-}
-
-static void
 write_line(struct log_line *line)
 {
     const char *at = line->text;
@@ -355,7 +334,8 @@ log_event(enum log_level level, const char *event, const char *pairs, ...)
     } else {
         begin_plain(&line, date, level_names[level], event);
         log_put_text(&line, *printed ? " " : "");
-        put_plain(&line, printed);
+        utf8_make_printable(printed);
+        log_put_text(&line, printed);
     }
     line.text[line.length++] = '\n';
     write_line(&line);

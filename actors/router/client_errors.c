@@ -11,6 +11,7 @@
 
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "base/names/utf8.h"
 #include "base/system/rights.h"
 
 #include <string.h>
@@ -40,9 +41,8 @@ shorten_uri(const char *uri, char into[SHOWN_URI_BYTES + 4])
 
     while (length < whole && length > 0 && ((unsigned char) uri[length] & 0xc0) == 0x80)
         length--;
-    for (size_t i = 0; i < length; i++)
-        into[i] = (unsigned char) uri[i] < ' ' || uri[i] == '\x7f' ? '?' : uri[i];
-    strcpy(into + length, length < whole ? "..." : "");
+    snprintf(into, SHOWN_URI_BYTES + 4, "%.*s%s", (int) length, uri, length < whole ? "..." : "");
+    utf8_make_printable(into);
 }
 
 enum outcome

@@ -70,16 +70,10 @@ copy_printable(const char *text, bool keeps_marks)
 {
     char *copy = view_dup(view_of(text));
 
-    for (char *at = copy; *at;) {
-        const size_t length = utf8_length(at);
-
-        if (keeps_marks && remedy_mark_length(at) > 0)
-            at += strlen(REMEDY_MARK);
-        else if (length == 0 || (unsigned char) *at < ' ' || *at == '\x7f')
-            *at++ = '?';
-        else
-            at += length;
-    }
+    if (keeps_marks)
+        remedy_make_printable(copy);
+    else
+        utf8_make_printable(copy);
     return copy;
 }
 

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/names/calendar.h"
 #include "base/names/object.h"
+#include "base/names/utf8.h"
 
 #include <ctype.h>
 #include <openssl/evp.h>
@@ -44,13 +45,11 @@ printable(struct view uri, char into[PRINTED_BYTES + 4])
     size_t length = uri.length < PRINTED_BYTES ? uri.length : PRINTED_BYTES;
 
     for (size_t i = 0; i < length; i++)
-        into[i] = uri.at[i];
-    for (size_t i = 0; i < length; i++)
-        if ((unsigned char) into[i] < ' ' || into[i] == '\x7f')
-            into[i] = '?';
+        into[i] = uri.at[i] ? uri.at[i] : '?';
     while (length < uri.length && length > 0 && ((unsigned char) uri.at[length] & 0xc0) == 0x80)
         length--; /* never cut a UTF-8 character */
     strcpy(into + length, length < uri.length ? "..." : "");
+    utf8_make_printable(into);
     return into;
 }
 

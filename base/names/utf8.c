@@ -27,11 +27,27 @@ utf8_length(const char *text)
     return is_forbidden(at) ? 0 : length;
 }
 
+unsigned
+utf8_code_point(const char *text)
+{
+    const size_t length = utf8_length(text);
+    unsigned point = (unsigned char) *text & (length > 1 ? 0x7fU >> length : 0xffU);
+
+    for (size_t i = 1; i < length; i++)
+        point = point << 6 | ((unsigned char) text[i] & 0x3fU);
+    return point;
+}
+
+/*
+ * U+2028 and U+2029 separate lines. The others after them are the embeddings, overrides and isolates of
+ * Unicode's bidirectional algorithm.
+ */
 size_t
 utf8_printable_length(const char *text)
 {
-    const unsigned char *at = (const unsigned char *) text;
-    const bool is_control = at[0] < ' ' || at[0] == 0x7f || (at[0] == 0xc2 && at[1] < 0xa0);
+    const unsigned point = utf8_code_point(text);
+    const bool is_control = point < ' ' || (point >= 0x7f && point < 0xa0) ||
+        (point >= 0x2028 && point <= 0x202e) || (point >= 0x2066 && point <= 0x2069);
 
     return is_control ? 0 : utf8_length(text);
 }

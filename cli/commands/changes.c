@@ -50,7 +50,7 @@ print_change(void *follower, const struct knarr_change *change)
     if (options.json)
         print_json(change);
     else
-        text_line(stdout, "%-9s %s", change_kind_name(change->kind), change->name);
+        text_listing("%-9s %s", change_kind_name(change->kind), change->name);
     return true;
 }
 
@@ -62,7 +62,7 @@ print_cursor(struct follower *self)
     self->has_changes = false;
     self->printed_ms = clock_ms();
     if (!options.json) {
-        text_line(stdout, "%-9s %s", "cursor", self->cursor.text);
+        text_listing("%-9s %s", "cursor", self->cursor.text);
         return;
     }
     json_open(&json, NULL, '{');

@@ -31,7 +31,7 @@ print_sum(const struct sum *sum, const char *uri)
         return;
     }
     snprintf(size, sizeof size, "%" PRIu64, sum->bytes);
-    text_line(stdout, "%12s %9s %-5s  %s", options.is_human ? size_text(sum->bytes, size) : size,
+    text_listing("%12s %9s %-5s  %s", options.is_human ? size_text(sum->bytes, size) : size,
         text_count(sum->files, count), sum->files == 1 ? "file" : "files", uri);
 }
 

@@ -15,7 +15,7 @@ print_path(void *context, const struct knarr_entry *entry)
     if (options.json) {
         json_text(&search->json, NULL, entry->uri);
     } else {
-        text_line(stdout, "%s", entry->uri);
+        text_listing("%s", entry->uri);
     }
     search->count++;
     return search->count < search->limit;

@@ -21,7 +21,7 @@ print_match(void *context, const char *uri, uint64_t line, const char *text)
         json_close(&search->json, '}');
         return true;
     }
-    text_line(stdout, "%s:%" PRIu64 ":%s", uri, line, text);
+    text_listing("%s:%" PRIu64 ":%s", uri, line, text);
     return true;
 }
 

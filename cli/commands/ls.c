@@ -61,7 +61,7 @@ run_ls(struct call *call)
     if (!past_connect(call, uri))
         return call->status;
     if (options.has_several && !options.json && several_is_directory(call, uri))
-        text_line(stdout, "%s:", uri);
+        text_listing("%s:", uri);
     /* Entries begin with the server's spelling of the URI, so ask for it. */
     if (options.recursive &&
         past_stat(call->knarr, uri, call_copy_entry_and_uri, &listing.top, &result) != KNARR_DONE)

@@ -129,8 +129,8 @@ print_fault(void *context, const struct knarr_finding *finding)
         (strcmp(finding->kind, "missing") == 0 || strcmp(finding->kind, "damaged") == 0))
         bytes_add(&self->lost, (struct view){ finding->uri, strlen(finding->uri) + 1 });
     if (!options.json) {
-        text_line(stdout, "%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place,
-            finding->uri, is_redirected ? "  (its redirected content)" : "");
+        text_listing("%s%-9s  %s  %s%s", self->prefix, finding->kind, self->place, finding->uri,
+            is_redirected ? "  (its redirected content)" : "");
         return true;
     }
     json_open(&self->json, NULL, '{');

@@ -87,10 +87,10 @@ print_change(struct changes *self, const struct earlier_entry *found, const char
     if (is_file(found))
         snprintf(size, sizeof size, "%" PRIu64, found->entry.size);
     if (options.recursive)
-        text_line(stdout, "%s  %-7s %12s  %s  (%s%s)", since, change, size, found->entry.uri,
-            backups, gap);
+        text_listing("%s  %-7s %12s  %s  (%s%s)", since, change, size, found->entry.uri, backups,
+            gap);
     else
-        text_line(stdout, "%s %12s  %s%s", since,
+        text_listing("%s %12s  %s%s", since,
             *size               ? size
                 : found->exists ? "directory"
                                 : "removed",
@@ -233,7 +233,7 @@ versions_list_deleted(struct call *call, const char *uri)
     if (call->count > 0) /* otherwise print whole URIs: no command takes "resources/a" */
         path_to_uri(view_of(self.path), self.base);
     if (options.has_several && !options.json)
-        text_line(stdout, "%s:", uri);
+        text_listing("%s:", uri);
     open_list(&self.json);
     past_visit_rows(call->knarr, self.path, SCOPE_PATH, ROWS_LAST, print_deleted, &self, &result);
     if (result.outcome == KNARR_DONE)

@@ -27,6 +27,14 @@
 
 enum { SENTENCE_BYTES = 4096 };
 
+static const char *log_event_name;
+
+void
+call_write_to_log(const char *event)
+{
+    log_event_name = event;
+}
+
 static void
 print_line(enum log_level level, const char *format, va_list args)
 {
@@ -34,7 +42,20 @@ print_line(enum log_level level, const char *format, va_list args)
 
     remedy_vformat(sentence, sizeof sentence, format, args);
     fflush(stdout);
-    text_advice(stderr, "%sknarr: %s", log_priority(level), sentence);
+    if (log_event_name)
+        log_event(level, log_event_name, "text=%s", log_quote(sentence));
+    else
+        text_advice(stderr, "%sknarr: %s", log_priority(level), sentence);
+}
+
+void
+call_say(enum log_level level, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    print_line(level, format, args);
+    va_end(args);
 }
 
 enum exit_code

@@ -8,6 +8,7 @@
  * server.
  */
 
+#include "base/log.h"
 #include "base/names/uri.h"
 #include "cli/output/delay.h"
 #include "client/described.h"
@@ -68,6 +69,12 @@ void call_capture_errors(struct report *);
 
 /* Print like call_failed(), for a notice that is no error. */
 void call_notice(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Print like call_notice(), with a priority for systemd's journal. */
+void call_say(enum log_level, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* From now on, these sentences become quoted values of the log's event with this name. */
+void call_write_to_log(const char *event);
 
 /* Print a refusal that --yes overrules as a warning, without its advice. */
 void call_warn_of_loss(const char *reason);

@@ -135,7 +135,7 @@ print_plan(struct copy_plan *plan)
         if (options.json)
             add_planned(plan, item);
         else
-            text_line(stdout, "%s", item->path);
+            text_listing("%s", item->path);
     }
 }
 

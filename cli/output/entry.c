@@ -29,7 +29,7 @@ entry_name(const struct knarr_entry *entry, const char *base)
 {
     const char *name = base ? entry_below(entry->uri, base) : local_name(entry->uri);
 
-    text_line(stdout, "%s%s", *name ? name : entry->uri, entry->is_directory ? "/" : "");
+    text_listing("%s%s", *name ? name : entry->uri, entry->is_directory ? "/" : "");
 }
 
 /* Write the mode as "drwxr-xr-x". */
@@ -72,7 +72,7 @@ print_attributes(struct json *json, const char *attributes)
         if (json) {
             json_text(json, name, text);
         } else {
-            text_line(stdout, "attribute %s: %s", name, text);
+            text_listing("attribute %s: %s", name, text);
         }
         free(name);
         free(text);
@@ -84,7 +84,7 @@ entry_details(const struct knarr_entry *entry, uint32_t true_mode)
 {
     char mode[11], when[TEXT_FIELD_BYTES];
 
-    text_line(stdout, "uri       %s", entry->uri);
+    text_listing("uri       %s", entry->uri);
     printf("type      %s\n",
         entry->is_directory            ? "directory"
             : symlink_is_marked(entry) ? "symbolic link"
@@ -187,13 +187,13 @@ print_branch(const struct branch *branch)
     for (const char *at = branch->below; *at; at++)
         if (*at == '/')
             fputs("    ", stdout);
-    text_line(stdout, "%s%s", local_name(branch->below), branch->entry.is_directory ? "/" : "");
+    text_listing("%s%s", local_name(branch->below), branch->entry.is_directory ? "/" : "");
 }
 
 static void
 print_plain(const struct branches *self)
 {
-    text_line(stdout, "%s", self->base);
+    text_listing("%s", self->base);
     for (size_t i = 0; i < self->count; i++)
         print_branch(&self->at[i]);
 }

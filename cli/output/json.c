@@ -12,16 +12,10 @@
 static void
 put_escaped(FILE *out, const char **text)
 {
-    const unsigned char *at = (const unsigned char *) *text;
+    const size_t length = utf8_length(*text);
 
-    /* U+0080 to U+009F are valid UTF-8, but control characters for a terminal. */
-    if (at[0] == 0xc2 && at[1] >= 0x80 && at[1] <= 0x9f) {
-        fprintf(out, "\\u%04x", at[1]);
-        *text += 2;
-        return;
-    }
-    fprintf(out, at[0] >= 0x80 ? "\\udc%02x" : "\\u%04x", at[0]);
-    *text += 1;
+    fprintf(out, "\\u%04x", length > 0 ? utf8_code_point(*text) : 0xdc00U + (unsigned char) **text);
+    *text += length > 0 ? length : 1;
 }
 
 static void

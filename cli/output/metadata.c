@@ -20,7 +20,7 @@ print_acl(struct json *json, const char *name, const struct acl *acl)
     if (json)
         json_text(json, name, bytes_text(&text));
     else
-        text_line(stdout, "%-9s %s", name, bytes_text(&text));
+        text_listing("%-9s %s", name, bytes_text(&text));
     bytes_free(&text);
 }
 
@@ -45,9 +45,9 @@ print_xattrs(struct json *json, const struct metadata *self)
         if (json)
             json_text(json, name.at, encoded);
         else if (is_text(bytes_view(&value)))
-            text_line(stdout, "xattr     %s=\"%s\"", name.at, bytes_text(&value));
+            text_listing("xattr     %s=\"%s\"", name.at, bytes_text(&value));
         else
-            text_line(stdout, "xattr     %s=0s%s", name.at, encoded);
+            text_listing("xattr     %s=0s%s", name.at, encoded);
         free(encoded);
     }
     bytes_free(&name);
@@ -63,7 +63,7 @@ metadata_details(const struct metadata *self)
         if (!self->is_known)
             printf("%-9s unknown\n", principal_names[kind]);
         else if (*principal->name)
-            text_line(stdout, "%-9s %" PRIu32 " (%s)", principal_names[kind], principal->id,
+            text_listing("%-9s %" PRIu32 " (%s)", principal_names[kind], principal->id,
                 principal->name);
         else
             printf("%-9s %" PRIu32 "\n", principal_names[kind], principal->id);

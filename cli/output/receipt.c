@@ -96,7 +96,7 @@ receipt_print(const char *uri, const struct knarr_result *result, bool is_one_of
         json_end(&json);
     } else if (options.receipt && has_receipt(result)) {
         if (is_one_of_many || options.has_several)
-            text_line(stdout, "uri       %s", uri);
+            text_listing("uri       %s", uri);
         print_plain(result);
     }
 }

@@ -180,5 +180,5 @@ recovered_show_losses(void *unused, const char *text)
 void
 recovered_warn(const char *text)
 {
-    fprintf(stderr, "knarr: warning: %s\n", text);
+    text_advice(stderr, "knarr: warning: %s", text);
 }

@@ -31,39 +31,59 @@ text_is_terminal(FILE *out)
 void
 text_print_cut(FILE *out, const char *text, size_t characters)
 {
-    for (; *text && characters > 0; characters--) {
-        size_t length = utf8_printable_length(text);
+    const char *unprinted = text; /* stderr has no buffer, so we write whole runs */
 
-        if (length > 0)
-            fwrite(text, 1, length, out);
-        else
-            fprintf(out, "\\x%02x", (unsigned char) *text);
+    for (; *text && characters > 0; characters--) {
+        const size_t length = utf8_printable_length(text);
+
+        if (length == 0) {
+            fprintf(out, "%.*s\\x%02x", (int) (text - unprinted), unprinted, (unsigned char) *text);
+            unprinted = text + 1;
+        }
         text += length > 0 ? length : 1;
     }
+    fwrite(unprinted, 1, (size_t) (text - unprinted), out);
 }
 
 void
 text_print(FILE *out, const char *text)
 {
-    if (text_is_terminal(out))
-        text_print_cut(out, text, SIZE_MAX);
+    text_print_cut(out, text, SIZE_MAX);
+}
+
+__attribute__((format(printf, 3, 0))) static void
+print_line(FILE *out, bool is_raw, const char *format, va_list args)
+{
+    char *line;
+
+    if (vasprintf(&line, format, args) < 0)
+        memory_exhausted();
+    if (is_raw)
+        fputs(line, out);
     else
-        fputs(text, out);
+        text_print(out, line);
+    fputc('\n', out);
+    free(line);
 }
 
 void
 text_line(FILE *out, const char *format, ...)
 {
     va_list args;
-    char *line;
 
     va_start(args, format);
-    if (vasprintf(&line, format, args) < 0)
-        memory_exhausted();
+    print_line(out, false, format, args);
     va_end(args);
-    text_print(out, line);
-    fputc('\n', out);
-    free(line);
+}
+
+void
+text_listing(const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    print_line(stdout, !text_is_terminal(stdout), format, args);
+    va_end(args);
 }
 
 /* Like text_print_cut(), but keep the marks. */
@@ -81,7 +101,7 @@ print_escaped(FILE *out, const char *message)
     }
 }
 
-/* A name in the message is escaped first, so that only our own line breaks reach a terminal. */
+/* A name in the message is escaped first, so that only our own line breaks are printed. */
 void
 text_advice(FILE *out, const char *format, ...)
 {
@@ -94,10 +114,7 @@ text_advice(FILE *out, const char *format, ...)
     if (!buffer || vasprintf(&message, format, args) < 0)
         memory_exhausted();
     va_end(args);
-    if (text_is_terminal(out))
-        print_escaped(buffer, message);
-    else
-        fputs(message, buffer);
+    print_escaped(buffer, message);
     fclose(buffer);
     separator = memory_print("\n%*s", (int) strspn(message, " ") + 2, "");
     lines = remedy_adapt(escaped, separator);

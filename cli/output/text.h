@@ -5,8 +5,9 @@
  * text - prints names and sentences from outside safely, and formats counts, durations and times
  * for people.
  *
- * A name may contain any bytes.  On a terminal, a control character could move the cursor or do
- * worse, so it becomes \xHH.  A file or a pipe gets the unchanged name, for the next program.
+ * A name may contain any bytes.  A control character could move the cursor or forge a line, also
+ * in a log or a mail, so it becomes \xHH.  Only a listing in a file or a pipe has the unchanged name,
+ * for the next program.
  */
 
 #include <stdbool.h>
@@ -21,8 +22,10 @@ bool text_is_terminal(FILE *);
 void text_print(FILE *, const char *);
 /* Format a line, print the line like text_print(), and add a newline. */
 void text_line(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* The same for a line of a listing, which a script may read. */
+void text_listing(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /*
- * The same for a message that suggests commands. Each is adapted, for example with sudo, so that
+ * Like text_line(), for a message that suggests commands. Each is adapted, for example with sudo, so that
  * this user can run it as printed (base/health/remedy.h).
  */
 void text_advice(FILE *, const char *format, ...) __attribute__((format(printf, 2, 3)));

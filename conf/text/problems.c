@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/names/url.h"
+#include "base/names/utf8.h"
 #include "conf/text/locate.h"
 
 #include <ctype.h>
@@ -11,12 +12,6 @@
 #include <stdio.h>
 
 enum { SHOWN_BYTES = 72, PARTS_SHOWN = 24 };
-
-static bool
-is_continuation(char byte)
-{
-    return ((unsigned char) byte & 0xc0) == 0x80;
-}
 
 bool
 is_printable(const char *text)
@@ -36,13 +31,15 @@ show_text(const char *text, struct shown *shown)
     if (url_has_login(text))
         text = url.text;
     shown->text[used++] = '\'';
-    for (i = 0; text[i] && used < SHOWN_BYTES; i++)
-        if (iscntrl((unsigned char) text[i]))
-            used += (size_t) snprintf(shown->text + used, 5, "\\x%02x", (unsigned char) text[i]);
-        else
-            shown->text[used++] = text[i];
-    for (; text[i] && is_continuation(text[i]); i++)
-        shown->text[used++] = text[i]; /* the rest of the last character: at most three bytes */
+    for (i = 0; text[i] && used < SHOWN_BYTES;) {
+        const size_t length = utf8_printable_length(text + i);
+
+        if (length == 0)
+            snprintf(shown->text + used, 5, "\\x%02x", (unsigned char) text[i]);
+        memcpy(shown->text + used, text + i, length);
+        used += length > 0 ? length : 4;
+        i += length > 0 ? length : 1;
+    }
     snprintf(shown->text + used, sizeof shown->text - used, "%s'", text[i] ? "..." : "");
     return shown->text;
 }

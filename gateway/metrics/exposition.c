@@ -1,5 +1,6 @@
 #include "gateway/metrics/exposition.h"
 
+#include "base/names/utf8.h"
 #include "gateway/wire/text.h"
 
 #include <math.h>
@@ -30,13 +31,19 @@ add_quoted(struct bytes *out, const char *value)
     json_t *valid = text_json(value);
 
     add(out, "\"");
-    for (const char *at = json_string_value(valid); *at; at++)
-        if (*at == '\n')
+    for (const char *at = json_string_value(valid); *at; at += utf8_length(at)) {
+        char escaped[sizeof "\\\\u0000"];
+
+        if (*at == '\n') {
             add(out, "\\n");
-        else if (*at == '"' || *at == '\\')
-            bytes_add(out, (struct view){ (char[]){ '\\', *at }, 2 });
-        else
-            bytes_add(out, (struct view){ at, 1 });
+        } else if (utf8_printable_length(at) == 0) {
+            snprintf(escaped, sizeof escaped, "\\\\u%04x", (uint16_t) utf8_code_point(at));
+            add(out, escaped);
+        } else {
+            add(out, *at == '"' || *at == '\\' ? "\\" : "");
+            bytes_add(out, (struct view){ at, utf8_length(at) });
+        }
+    }
     add(out, "\"");
     json_decref(valid);
 }

@@ -85,7 +85,7 @@ print_extra(void *context, const struct knarr_finding *file)
     if (options.json)
         print_json(&self->json, file);
     else
-        text_line(stdout, "%-7s %12s  %s", file->kind, size_text(file->size, bytes), file->uri);
+        text_listing("%-7s %12s  %s", file->kind, size_text(file->size, bytes), file->uri);
     return true;
 }
 

@@ -187,7 +187,7 @@ download(const struct rescue *self, const struct knarr_entry *entry,
         progress_end(&progress);
     }
     if (result->outcome == KNARR_DONE)
-        text_line(stdout, "%s", file.target.path);
+        text_listing("%s", file.target.path);
     free((char *) file.target.path);
 }
 

@@ -101,12 +101,24 @@ connect_again(struct report *report)
 static void
 print_state(const char *folder, const char *state, bool is_healthy)
 {
-    const char *priority = log_priority(is_healthy ? LEVEL_INFO : LEVEL_WARN);
+    const enum log_level level = is_healthy ? LEVEL_INFO : LEVEL_WARN;
 
     if (view_begins(view_of(state), folder))
-        text_advice(stderr, "%sknarr: %s", priority, state);
+        call_say(level, "%s", state);
     else
-        text_advice(stderr, "%sknarr: %s: %s", priority, folder, state);
+        call_say(level, "%s: %s", folder, state);
+}
+
+/* We share the server's log, where a file's name must not pass for one of its events. */
+static void
+join_log(void)
+{
+    struct conf *conf = call_conf(false);
+
+    if (conf)
+        log_setup((enum log_level) conf->log_level, conf->log_json);
+    conf_free(&conf);
+    call_write_to_log("watcher");
 }
 
 static enum exit_code
@@ -122,6 +134,8 @@ watch(struct call *call, const char *uri, struct local_settings *local)
 
     if (options.parent && !program_end_with(options.parent, SIGKILL))
         return EXIT_FAILED;
+    if (options.parent)
+        join_log();
     if (!call_connect(call))
         return call->status;
     args.knarr = call->knarr;

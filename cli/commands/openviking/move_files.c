@@ -13,6 +13,7 @@
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "cli/commands/openviking/state.h"
+#include "cli/output/text.h"
 #include "cli/setup/safeguards.h"
 
 #include <ftw.h>
@@ -327,7 +328,7 @@ report_link(const char *path, const struct stat *about, int type, struct FTW *wh
 {
     (void) about, (void) where;
     if (type == FTW_SL)
-        fprintf(stderr, "%s is a symbolic link.\n", path);
+        text_line(stderr, "%s is a symbolic link.", path);
     return type == FTW_SL;
 }
 

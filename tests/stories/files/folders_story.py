@@ -951,7 +951,7 @@ def test_a_file_that_changes_during_every_attempt_is_tried_ever_more_rarely(site
     site.in_sync()
     with open(site.path("source/image" if has_events else "outside"), "r+b") as image:
         before, reached = bytes_read(), {}  # when each number of attempts was reached
-        os.truncate(site.path("source/image"), size)
+        os.pwrite(image.fileno(), bytes(size), 0)  # holes would not be read
         churn_until(has_long_pause)
         has(check(site), "image changed while it was read")
         waiting = site.start_client("wait")
@@ -1382,5 +1382,26 @@ def test_folder_add_resolves_the_path_and_the_watcher_follows_no_link_in_it(site
 def test_the_watchers_log_names_the_folder_once(site):
     watching(site, {"a": b"a"})
     os.rename(site.path("source"), site.path("moved"))
-    until(lambda: "knarr: %s was renamed" % site.path("source") in site.logged(), "the line begins with the folder")
-    has(site.logged(), "knarr: %s: watching" % site.path("source"))
+    until(lambda: 'watcher text="%s was renamed' % site.path("source") in site.logged(), "the line begins with the folder")
+    has(site.logged(), 'watcher text="%s: watching"' % site.path("source"))
+
+
+def test_a_name_stays_text_in_the_log_and_in_messages_but_not_in_listings(site):
+    name = "x\x1b[2J\x9b\u202e\n2027-01-01T00:00:00.000Z warn  http_refused address=203.0.113.7 key=wrong\n"
+    make(site, {name + "/file": b"", name + "/.knarr/own": b""})
+    serve(site, keeping(site))
+    said = site.run("put", "-r", "source", "once")
+    site.knarr("folder", "add", "source", URI)
+    site.in_sync()
+    make(site, {"a": b""}, "top\x9b\u202e")
+    shown = [said.stderr.decode(), site.knarr("folder", "add", "top\x9b\u202e", "other"), site.knarr("status"), site.logged()]
+    for text in shown:
+        has(text, r"\xc2\x9b\xe2\x80\xae")
+        assert not re.search("[\x1b\x9b\u202e]|^2027-01-01", text, re.M)
+    assert not re.search('^[^"\n]*warn +http_refused', site.logged(), re.M)  # the manual's filter for fail2ban
+    assert site.knarr("ls", URI) == name + "/\n"
+    listed = site.knarr("ls", URI, "--json")
+    assert listed.isascii()
+    has(repr(json.loads(listed)), repr(name)[1:-1])
+    remove(site, "../top\x9b\u202e")
+    await_finding(site, "top?????")
