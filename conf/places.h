@@ -78,10 +78,10 @@ char *places_default_backup(const char *workspace, const char *name);
 /* ---- the mount table ------------------------------------------------------------------------- */
 
 struct mount {
-    char *device; /* "8:1" */
-    char *root;   /* the mounted directory of the file system */
-    char *point;  /* the mount point */
-    char *type;   /* "ext4", "fuse.mergerfs" */
+    char *device;    /* "8:1" */
+    char *root;      /* the mounted directory of the file system */
+    char *point;     /* the mount point */
+    char *type;      /* "ext4", "fuse.mergerfs" */
     bool is_private; /* FUSE without allow_other admits one user, whatever its modes say */
 };
 

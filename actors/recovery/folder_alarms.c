@@ -107,7 +107,8 @@ add_if_top(void *homes, const struct catalog_row *row)
 
     if (attributes && attributes_get(attributes, METADATA_PREFIX "usual-owner").length > 0)
         message_append(
-            &(struct message){ .tag = FOLDER_HOME, .folder_home = { .path = view_of(row->path) } }, homes);
+            &(struct message){ .tag = FOLDER_HOME, .folder_home = { .path = view_of(row->path) } },
+            homes);
 }
 
 static bool
