@@ -1,13 +1,16 @@
 #include "cli/commands/key/encrypt.h"
 
+#include "actors/encryption/kit.h"
 #include "actors/server/keyring.h"
 #include "base/health/health.h"
 #include "base/health/remedy.h"
+#include "base/names/shell.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/admin.h"
 #include "cli/setup/revision.h"
+#include "conf/service.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -111,12 +114,23 @@ print_key(const struct conf *conf, const char *which)
             conf->key_file);
     else
         printf("The %s is in Vault. Without Vault's storage, the files are lost.\n", which);
-    text_advice(stdout,
-        conf->key_provider == KEY_LOCAL
-            ? "Keep a copy on another machine, and verify the copy: " CMD
-              "knarr drill --key COPY" CMD_END
-            : "Keep a copy of that storage on another machine.");
+    printf("Keep a copy of %s on another machine.\n",
+        conf->key_provider == KEY_LOCAL ? "it" : "that storage");
     fflush(stdout);
+}
+
+/* The record of a test belongs to one key, so we read the settings and the key again. */
+static void
+advise_key_copy(void)
+{
+    [[gnu::cleanup(conf_free)]] struct conf *conf = call_conf(false);
+
+    if (!conf || !conf->encrypts || !kit_lacks_key_copy(conf))
+        return;
+    puts("The status fails until you have tested a copy of the root key. Keep the copy away from "
+         "this machine, for example on a USB stick:");
+    text_advice(stdout, "    %scp %s COPY", service_sudo(), shell_word(conf->key_file).text);
+    text_advice(stdout, "    " CMD "knarr drill --key COPY" CMD_END);
 }
 
 static void
@@ -206,7 +220,7 @@ encrypt_all(struct conversion *self)
         return EXIT_FAILED;
     }
     if (!audit.has_plain || change_settings(self, true)) {
-        puts("Encryption is on.");
+        puts("Encryption is on. It hides the content of files, but their names stay readable.");
         print_key(self->conf, "root key");
         if (audit.has_plain || audit.has_retired || audit.may_have_plain_rows) {
             code = convert_and_finish(self);
@@ -239,6 +253,7 @@ run_key_encrypt(struct call *call)
         self.is_stopped = !call_has_server();
         code = encrypt_all(&self);
         conversion_stop_private_server(&self);
+        advise_key_copy();
     }
     conf_free(&self.conf);
     return code;
@@ -273,6 +288,7 @@ run_key_rotate(struct call *call)
         self.is_stopped = !call_has_server();
         code = rotate(&self);
         conversion_stop_private_server(&self);
+        advise_key_copy();
     }
     conf_free(&self.conf);
     return code;

@@ -80,7 +80,7 @@ WITHOUT_SERVER = """
 sudo openviking export; sudo doctor; sudo drill; sudo recover; sudo backup accept disk
 sudo config set backup.disk.name usb; sudo backup rename disk usb
 """
-WITH_KEY = "sudo key encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; doctor; drill"
+WITH_KEY = "sudo key encrypt; sudo key rotate; write e --content secret --wait; cat e; key audit; drill"
 REFUSED = {"init --dir own": "the service has the configuration", "cluster status": "cluster", "key init": "with sudo",
            "folder watch photos": "is not a watched folder", "cluster init a b --etcd http://127.0.0.1:2379": "with sudo",
            "cluster invite b": "is for a single server", "cluster switch b": "is for a single server",
@@ -151,6 +151,7 @@ def test_every_command_works_for_a_member_or_asks_for_sudo(shell):
     assert run_ok(shell, "sudo find /var/lib/knarr /mnt/usb/knarr -user root") == ""
     run_ok(shell, "sudo systemctl start knarr")
     run_all(shell, WITH_KEY)
+    run_ok(shell, "sudo cp /etc/knarr/root/master.key /mnt/stick/knarr.key && sudo knarr drill --key /mnt/stick/knarr.key && knarr doctor")
 
 
 def test_init_does_not_hide_the_services_configuration(machine, shell):

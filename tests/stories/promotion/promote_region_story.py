@@ -59,6 +59,7 @@ def test_a_workers_directory_becomes_the_primary_and_the_worker_stops_the_old_se
                 "knarr backup remove usb --force", "Your files now have no backup", "Start the server")
             for name in "usb", "us":
                 region.knarr("backup", "remove", name, "--force")
+            region.has_key_copy = False
             region.start()
             assert inodes(old, "eu") == before
             serves_files(region)

@@ -69,6 +69,7 @@ def test_settings_that_an_older_server_has_ignored_do_not_stop_the_recovery(site
 
 
 def all_settings(site, encrypts):
+    site.has_key_copy = False
     os.mkdir(site.path("photos"))
     replace(site.path("photos/1.jpg"), "photo")
     configure(site, backup("a", site.path("a"), keep_days=365), backup("b", site.path("b"), keep_days=7), encrypts=encrypts,
@@ -740,6 +741,7 @@ def test_a_backup_that_refuses_the_kit_is_not_ok(site):
 
 
 def test_a_drill_tests_the_kits_and_the_copy_of_the_key(site):
+    site.has_key_copy = False
     site.configure()
     site.start()
     site.write("x", "x", "--wait")

@@ -469,7 +469,9 @@ def test_with_encryption_each_root_key_is_a_problem_until_a_copy_is_tested(site)
     site.start()
     site.write("a", "x", "--wait")
     for command in "encrypt", "rotate":
-        site.knarr("key", command)
+        said = site.knarr("key", command)
+        assert ("names stay readable" in said) == (command == "encrypt")
+        assert [line.split()[:3] for line in said.splitlines()[-2:]] == [["cp", site.path("keys/master.key"), "COPY"], ["knarr", "drill", "--key"]]
         copy_and_test_key(site, expect(site, "encryption_key_not_copied", "", "keys/master.key"))
 
 

@@ -13,7 +13,7 @@ from support.files import content_of
 
 def key_id(root):
     """The first bytes of an HKDF, as in base/crypto/keys.c."""
-    return hmac.digest(hmac.digest(b"knarr-key-id-v1", root, "sha256"), b"\x01", "sha256")[:8].hex()
+    return hmac.digest(hmac.digest(b"knarr-key-id-v1", root, "sha256"), b"\x01", "sha256")[:8]
 
 
 def note_tested_key(site):
@@ -23,7 +23,7 @@ def note_tested_key(site):
         if not conf["encryption"]["enabled"]:
             return
         key_file = site.path(conf["encryption"].get("local", {}).get("key_file", ".openviking/master.key"))
-        tested = key_id(bytes.fromhex(content_of(key_file).decode())).encode()
+        tested = key_id(bytes.fromhex(content_of(key_file).decode())).hex().encode()
         state = site.path(conf["storage"]["workspace"], ".knarr")
         record, owner = os.path.join(state, "key-copy"), os.stat(state)
         if os.path.exists(record) and content_of(record) == tested:
