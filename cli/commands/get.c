@@ -1,6 +1,7 @@
 /* get - downloads a file, or with -r a directory. */
 
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
@@ -187,10 +188,13 @@ run_get(struct call *call)
     struct knarr_entry found = { .uri = NULL };
     struct knarr_result result;
     struct knarr_read_options read_options;
+    struct report report;
     enum exit_code code;
 
     if (!options_for_read(call, &read_options))
         return EXIT_USAGE;
+    if (options.recursive && address_require_local(call->arguments[1], &report) != DONE)
+        return call_usage(call, "%s", report.text);
     if (!past_connect(call, call->arguments[0]))
         return call->status;
     if (past_stat(call->knarr, call->arguments[0], call_copy_entry_and_uri, &found, &result) ==

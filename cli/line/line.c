@@ -1,6 +1,7 @@
 #include "cli/line/line.h"
 
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "base/names/shell.h"
 #include "cli/line/arguments.h"
 #include "cli/line/complete.h"
@@ -101,6 +102,7 @@ static enum exit_code
 check_values(const struct call *call)
 {
     struct usage usage;
+    struct report report;
 
     usage_read(&usage, call->command);
     for (const struct usage_option *option = usage.options;
@@ -111,6 +113,9 @@ check_values(const struct call *call)
 
         if (text && !*text && strcmp(option->value, "TEXT") != 0)
             return call_usage(call, "the value of %s is empty", option->name);
+        if (text && strcmp(option->value, "DIR") == 0 &&
+            address_require_local(text, &report) != DONE)
+            return call_usage(call, "%s: %s", option->name, report.text);
         if (number > UINT16_MAX && strcmp(option->value, "PORT") == 0)
             return call_usage(call, "%s is at most 65535", option->name);
     }

@@ -4,6 +4,7 @@
 #include "base/names/path.h"
 #include "conf/places.h"
 #include "conf/sections/kinds.h"
+#include "conf/sections/sections.h"
 
 /* ---- place ---------------------------------------------------------------------- */
 
@@ -90,6 +91,7 @@ resolve_local(struct conf_reader *self, const struct json_path *at_item,
     struct json_path key = { where, parameters->local_dir ? "local_dir" : "workspace", 0 };
     struct shown shown;
 
+    refuse_address(self, &key, given);
     if (!given)
         backup->place = places_default_backup(self->conf->workspace, backup->name);
     else if (*given)

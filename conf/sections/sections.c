@@ -1,11 +1,15 @@
 #include "conf/sections/sections.h"
 
+#include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "base/names/uri.h"
 #include "conf/places.h"
 #include "conf/sections/rules.h"
 #include "conf/sections/stores.h"
 #include "conf/text/guess.h"
+
+#include <errno.h>
 
 static const struct object storage;
 
@@ -76,6 +80,19 @@ resolve_primary_store(struct conf_reader *self, json_t *json, const struct json_
     resolve_store(self, &where, &given, &self->conf->primary);
 }
 
+void
+refuse_address(struct conf_reader *self, const struct json_path *where, const char *given)
+{
+    struct report report;
+
+    if (!given || address_require_local(given, &report) == DONE)
+        return;
+    AUTO_FREE char *directory = places_given(self->conf->file, given);
+
+    if (directory && !places_exists(directory) && errno == ENOENT)
+        complain(self, where, "%s", report.text);
+}
+
 static char *
 resolve_primary_directory(struct conf_reader *self, const struct json_path *where,
     const char *given)
@@ -83,6 +100,7 @@ resolve_primary_directory(struct conf_reader *self, const struct json_path *wher
     char *directory = given && *given ? places_given(self->conf->file, given) : NULL;
     struct shown shown;
 
+    refuse_address(self, where, given);
     if (directory && is_printable(directory) && strlen(directory) < PATH_BYTES_MAX)
         return directory;
     if (given)
@@ -173,6 +191,7 @@ resolve_workspace(struct conf_reader *self, const struct json_path *at_storage)
          *absolute = *given ? places_given(self->conf->file, given) : NULL;
     struct shown shown;
 
+    refuse_address(self, &where, given);
     if (!*given)
         complain(self, &where, "the workspace is empty; './data' is the default");
     else if (!absolute)

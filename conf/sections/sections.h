@@ -34,6 +34,8 @@ void read_item(struct conf_reader *, json_t *, const struct json_path *, void *u
 void read_own_settings(struct conf_reader *, json_t *, const struct json_path *);
 void read_folders(struct conf_reader *, json_t *, const struct json_path *, void *conf);
 void free_folders(struct conf *);
+/* Complain of a directory that is given as an address for another tool, unless it exists. */
+void refuse_address(struct conf_reader *, const struct json_path *, const char *given);
 
 void read_cluster(struct conf_reader *, json_t *, const struct json_path *); /* after the places */
 

@@ -15,6 +15,7 @@
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "base/names/shell.h"
 #include "base/system/nofollow.h"
 #include "cli/commands/backup/extras.h"
@@ -285,8 +286,11 @@ run_backup_rescue(struct call *call)
 {
     struct rescue self = { call, call->arguments[0], .top = -1 };
     struct knarr_result result;
+    struct report report;
     enum exit_code code;
 
+    if (call->count > 1 && address_require_local(call->arguments[1], &report) != DONE)
+        return call_usage(call, "%s", report.text);
     if (!call_connect(call))
         return call->status;
     self.directory =
