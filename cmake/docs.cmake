@@ -3,7 +3,7 @@
 add_executable(protocol docs/generators/protocol.c)
 add_executable(problems docs/generators/problems.c)
 target_link_libraries(problems PRIVATE knarr_base)
-add_executable(synopsis docs/generators/synopsis.c cli/table.c actors/policy/rules.c)
+add_executable(synopsis docs/generators/synopsis.c cli/table.c actors/policy/rules.c actors/policy/shared_disk.c)
 target_link_libraries(synopsis PRIVATE knarr_cli)
 set_target_properties(protocol problems synopsis PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/docs)
 add_custom_target(docs

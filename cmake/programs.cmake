@@ -24,7 +24,8 @@ endfunction()
 program(knarrd openviking-server knarr_server)
 program(knarr-worker "" knarr_cli knarr_actors)
 program(knarr openviking knarr_cli)
-target_sources(knarr PRIVATE cli/table.c actors/policy/rules.c) # `folder add` applies the rules without a server
+# `folder add` applies the rules without a server.
+target_sources(knarr PRIVATE cli/table.c actors/policy/rules.c actors/policy/shared_disk.c)
 
 add_executable(knarr-gateway gateway/main.c)
 target_link_libraries(knarr-gateway PRIVATE knarr_gateway PkgConfig::POPT)

@@ -2,8 +2,10 @@
 
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "base/system/listener.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/config/config.h"
 #include "cli/commands/doctor/doctor.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -11,6 +13,7 @@
 #include "cli/setup/draft.h"
 #include "cli/setup/install.h"
 #include "cli/setup/prompt.h"
+#include "cli/setup/risks.h"
 #include "conf/places.h"
 
 #include <errno.h>
@@ -131,12 +134,28 @@ ask_bucket(struct draft *draft)
         (!draft->access_key || prompt_secret("  Secret key (not shown)", &draft->secret_key));
 }
 
+static enum outcome
+check_answers(struct setup *self)
+{
+    [[gnu::cleanup(conf_free)]] struct conf *conf = nullptr;
+    const struct draft *draft = &self->draft;
+
+    if (address_require_local(draft->directory, &self->report) != DONE ||
+        (draft->disk && address_require_local(draft->disk, &self->report) != DONE) ||
+        draft_check(draft, &self->report) != DONE ||
+        draft_parse(draft, &conf, &self->report) != DONE)
+        return REFUSED;
+    return options.yes || !risks_refuse(nullptr, conf)
+        ? DONE
+        : refuse(self, "nothing was written. Mount the disk, or choose another directory");
+}
+
 /* Repeat the question until the answer passes the check. */
 static enum outcome
 ask(struct setup *self, bool (*question)(struct draft *))
 {
     for (int i = 0; i < ATTEMPTS_MAX && question(&self->draft); i++) {
-        if (draft_check(&self->draft, &self->report) == DONE)
+        if (check_answers(self) == DONE)
             return DONE;
         text_advice(stdout, "  %s", self->report.text);
     }
@@ -169,7 +188,7 @@ take_options(struct setup *self)
         prompt_secret("Secret key (not shown)", &draft->secret_key);
     if (draft->access_key && !draft->secret_key)
         return refuse(self, "--access-key needs the secret key as a line on standard input");
-    return draft_check(draft, &self->report);
+    return check_answers(self);
 }
 
 /* ---- the end ------------------------------------------------------------------------------- */
@@ -186,6 +205,10 @@ finish(const struct setup *self)
     if (!self->draft.disk && !self->draft.bucket)
         puts("\nThere is no backup yet, so each file has only a single copy. See knarr backup "
              "--help");
+    if (self->draft.bucket) {
+        putchar('\n');
+        text_advice(stdout, PLAIN_BUCKET_NOTICE PLAIN_BUCKET_REMEDY);
+    }
     printf("\nKeep a copy of the root key %s on another machine.\nWith that key, a new machine "
            "gets all settings back from a backup.\n",
         self->draft.key_file);
@@ -233,6 +256,8 @@ const struct poptOption init_options[] = {
         "BUCKET/PREFIX" },
     { "port", 0, POPT_ARG_INT, &given.draft.port, 0,
         "the HTTP port (default: 1933, or the next free one)", "PORT" },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "confirm a backup that is on the primary's disk, or that other users can read", nullptr },
     OPTIONS_UNDER("With --bucket:", bucket_options),
     POPT_TABLEEND,
 };

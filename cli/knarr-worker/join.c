@@ -5,8 +5,10 @@
 #include "base/health/assess.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "base/system/dial.h"
 #include "base/system/program.h"
+#include "cli/setup/risks.h"
 #include "conf/conf.h"
 #include "conf/places.h"
 #include "transport/link.h"
@@ -22,6 +24,7 @@ struct joining {
     char *place;
     char *text;  /* of the configuration */
     uid_t owner; /* the user of the package's service; or OWNER_UNCHANGED */
+    bool may_expose;
 };
 
 /* ---- before the line is used ----------------------------------------------------------------- */
@@ -135,6 +138,12 @@ prepare(struct joining *self, struct report *report)
                 "%s exists. To join again, stop the worker and remove %s and "
                 "%.*s.{key,key_secret,server}",
                 files[i], self->config, (int) (strlen(self->key) - strlen(".key")), self->key);
+    if (!self->may_expose &&
+        risks_is_exposed(self->place, self->owner == OWNER_UNCHANGED ? geteuid() : self->owner))
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the disk of %.200s may not be mounted, or needs the mount option umask=077. With "
+            "--yes, other users could read the backup there, unless the server encrypts it",
+            self->place);
     directory = parent_of(self->config);
     outcome = make_directory(directory, report);
     free(directory);
@@ -386,13 +395,16 @@ join_config_directory(void)
 
 enum outcome
 join(const struct invitation *invitation, const char *config, const char *directory,
-    struct report *report)
+    bool may_expose, struct report *report)
 {
     const bool is_root = geteuid() == 0;
     const struct passwd *service = is_root && !config ? getpwnam("knarr") : NULL;
-    struct joining self = { invitation, .owner = service ? service->pw_uid : OWNER_UNCHANGED };
+    struct joining self = { invitation, .owner = service ? service->pw_uid : OWNER_UNCHANGED,
+        .may_expose = may_expose };
     enum outcome outcome;
 
+    if (directory && address_require_local(directory, report) != DONE)
+        return REFUSED;
     zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
     umask(022);             /* the service must pass through new parent directories */
     self.config = choose_path(config, join_config_directory(), invitation->backup, ".conf");

@@ -19,7 +19,7 @@ const char *join_config_directory(void); /* the default for this user; may begin
  * `config` is the file to write, `directory` the place of the backup; NULL: the default.
  */
 enum outcome join(const struct invitation *, const char *config, const char *directory,
-    struct report *);
+    bool may_expose /* the directory to other users */, struct report *);
 
 /*
  * Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. The body of

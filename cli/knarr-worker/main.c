@@ -92,7 +92,7 @@ serve(const struct conf *conf)
  * arguments of a process.
  */
 static int
-run_join(const char *line, const char *config, const char *directory)
+run_join(const char *line, const char *config, const char *directory, bool may_expose)
 {
     struct invitation invitation;
     struct report report;
@@ -104,7 +104,7 @@ run_join(const char *line, const char *config, const char *directory)
         fprintf(stderr, "knarr-worker: this is not a complete line of 'knarr backup invite'\n");
         return EXIT_USAGE;
     }
-    if (join(&invitation, config, directory, &report) == DONE)
+    if (join(&invitation, config, directory, may_expose, &report) == DONE)
         return EXIT_DONE;
     fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), remedy_plain(report.text));
     return EXIT_FAILED;
@@ -158,7 +158,9 @@ static const struct poptOption table[] = {
         "with 'join': the directory in which the backup stores its files", "DIR" },
     { "versions-before", 0, POPT_ARG_STRING, &given.before, 0,
         "instead of serving, show what the versions from before this time would free", "TIME" },
-    { "yes", 0, POPT_ARG_NONE, &given.yes, 0, "with --versions-before: delete these versions",
+    { "yes", 0, POPT_ARG_NONE, &given.yes, 0,
+        "with --versions-before: delete these versions; with 'join': accept a directory that other "
+        "users can read",
         NULL },
     { "give-up", 0, POPT_ARG_NONE, &given.gives_up, 0,
         "with --yes: also give up the versions that an alarm of the server holds", NULL },
@@ -172,7 +174,7 @@ static const struct poptOption table[] = {
     "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes [--give-up]]\n" \
     "       knarr-worker status [--config FILE] [--json]\n"                                 \
     "       knarr-worker replay --config FILE\n"                                            \
-    "       knarr-worker join LINE [--dir DIR] [--config FILE]"
+    "       knarr-worker join LINE [--dir DIR] [--config FILE] [--yes]"
 
 static int
 refuse_usage(void)
@@ -193,8 +195,8 @@ run(const char **words)
 
     if (given.gives_up && !given.yes)
         return refuse_usage();
-    if (joins && !given.before && !given.yes && !given.json)
-        return run_join(words[1], given.config, given.directory);
+    if (joins && !given.before && !given.gives_up && !given.json)
+        return run_join(words[1], given.config, given.directory, given.yes);
     if (asks_status && !given.before && !given.yes && !given.directory)
         return run_status(given.config, given.json);
     if (has_stray_word || !given.config || given.directory || given.json ||

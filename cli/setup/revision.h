@@ -31,7 +31,6 @@ struct revision {
     char *old, *text;              /* the file's content before the edit, and after it */
     const char *lost;         /* a removed backup whose redirected files are given up; or NULL */
     bool is_forced;           /* a removal may leave files with no backup */
-    bool has_checked_risks;
     bool has_changed_setting; /* the reload has changed a setting */
 };
 
@@ -46,9 +45,7 @@ void revision_set(struct revision *, const char *key, json_t *take_value);
 /* Set a line of standard input as the value.  A terminal does not show the line. */
 void revision_ask(struct revision *, const char *key, const char *question);
 bool revision_check(struct revision *);
-/* Also refuse the risks that the edit brings about (risks.h), unless the user has confirmed them. */
-bool revision_check_risks(struct revision *);
-bool revision_apply(struct revision *); /* does both checks, too */
+bool revision_apply(struct revision *); /* checks, too */
 /* For a caller that restarts the server itself: check and replace the file, without a reload. */
 bool revision_save(struct revision *);
 /* Put the old text back after revision_save(). */

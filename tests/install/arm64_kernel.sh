@@ -35,7 +35,7 @@ cat >"$system/job" <<'JOB'
 grep -q 'KernelPageSize: *16 kB' /proc/self/smaps
 for test in $(cat /etc/tests); do $test; done
 cd /tmp
-knarr init --dir /tmp/primary --disk /tmp/backup
+knarr init --dir /tmp/primary --disk /tmp/backup --yes
 knarrd >log 2>&1 &
 until grep -q ' http_ready ' log; do kill -0 $! && sleep 1 || exit; done
 head -c 3000000 /dev/urandom >large

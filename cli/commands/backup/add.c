@@ -2,6 +2,7 @@
 
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/address.h"
 #include "base/names/shell.h"
 #include "cli/commands/backup/workers.h"
 #include "cli/commands/commands.h"
@@ -9,6 +10,7 @@
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
+#include "cli/setup/risks.h"
 #include "conf/changes.h"
 
 #include <stdlib.h>
@@ -62,7 +64,7 @@ end_adding(struct revision *revision, const char *name)
 {
     const struct conf_backend *added;
 
-    if (!revision_check(revision))
+    if (!risks_check_revision(revision))
         return revision_end(revision);
     revision_check_backup(revision, name);
     if (!revision_apply(revision))
@@ -72,6 +74,9 @@ end_adding(struct revision *revision, const char *name)
     if (added->keep_days > 0)
         printf("Deleted and overwritten files stay there for %u day%s.\n",
             (unsigned) added->keep_days, added->keep_days == 1 ? "" : "s");
+    if (added->bucket && !added->is_encrypted)
+        text_advice(stdout, PLAIN_BUCKET_NOTICE "%s",
+            revision->conf->encrypts || revision->conf->cluster.name ? "" : PLAIN_BUCKET_REMEDY);
     config_warn_of_disks(name);
     watch_newest(revision);
     return revision_end(revision);
@@ -82,9 +87,15 @@ add_disk(struct call *call)
 {
     const char *name = call->arguments[0];
     struct revision revision;
+    struct report report;
     uint64_t days;
     char *path;
 
+    if (address_require_local(call->arguments[1], &report) != DONE)
+        return call_usage(call,
+            "%s. For another machine, mount its share, or use --worker. For a bucket, give "
+            "s3://BUCKET/PREFIX",
+            report.text);
     if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
         return EXIT_USAGE;
     path = *call->arguments[1] ? places_absolute(call->arguments[1]) : NULL;
@@ -195,6 +206,8 @@ static const struct poptOption worker_options[] = {
 
 const struct poptOption backup_add_options[] = {
     INCLUDE_OPTIONS(own_storage_options),
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "confirm a backup that is on the primary's disk, or that other users can read", nullptr },
     OPTIONS_UNDER("For a bucket:", bucket_options),
     OPTIONS_UNDER("For another machine:", worker_options),
     POPT_TABLEEND,

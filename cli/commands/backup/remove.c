@@ -5,6 +5,7 @@
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
+#include "cli/setup/risks.h"
 #include "conf/changes.h"
 
 enum { ITEM_KEY_BYTES = 64 };
@@ -59,17 +60,15 @@ run_backup_remove(struct call *call)
     const char *name = call->arguments[0];
     struct revision revision;
 
-    if (options.yes && !is_lost)
-        return call_usage(call, "--yes only confirms --lost");
     if (!revision_begin(&revision))
         return revision_end(&revision);
-    revision.lost = options.yes ? name : NULL;
+    revision.lost = is_lost && options.yes ? name : NULL;
     revision.is_forced = is_forced || is_lost;
     if (conf_find_backup(revision.conf, name))
         remove_item(&revision, conf_find_backup(revision.conf, name));
     else if (!is_lost || !server_has_backup(&revision, name))
         revision.code = call_failed("the configuration has no backup '%s'", name);
-    if (revision_check(&revision) && !revision.server.knarr)
+    if (risks_check_revision(&revision) && !revision.server.knarr)
         revision_check_backup(&revision, name);
     if (revision_apply(&revision))
         text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
@@ -84,6 +83,9 @@ const struct poptOption backup_remove_options[] = {
         "the backup is lost for good; if it has the only copy of some files, list them, and "
         "stop unless --yes is given",
         NULL },
-    { "yes", 0, POPT_ARG_NONE, &options.yes, 0, "with --lost: give those files up", NULL },
+    { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
+        "with --lost: give those files up. Otherwise: leave a folder with backups only on its own "
+        "disk",
+        NULL },
     POPT_TABLEEND,
 };

@@ -5,7 +5,12 @@
  * config - warnings and advice that commands print after they have changed ov.conf.
  */
 
+#include "base/health/remedy.h"
+
 #include <stdbool.h>
+
+#define PLAIN_BUCKET_NOTICE "The bucket gets plain files, so its provider can read them."
+#define PLAIN_BUCKET_REMEDY " To encrypt all files: " CMD "knarr key encrypt" CMD_END
 
 /* Warn if ov.conf puts the named backup, or with NULL any backup, on the primary's disk. */
 void config_warn_of_disks(const char *name);

@@ -17,6 +17,7 @@
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
+#include "cli/setup/risks.h"
 #include "client/mirror/copy_plan.h"
 
 #include <stdlib.h>
@@ -117,13 +118,20 @@ bool
 watch_apply(struct revision *revision, const struct conf *old, const char *named)
 {
     const bool has_server = revision->server.knarr;
+    const bool is_valid = revision_check(revision);
     struct call leader = { .command = NULL };
     bool is_applied;
 
-    revision_check(revision);
-    for (size_t i = 0; revision->code == EXIT_DONE && i < revision->conf->folder_count; i++)
-        if (has_server && excludes_more(old, &revision->conf->folders[i], named))
-            revision->code = ask(&leader, &revision->conf->folders[i]);
+    /* One --yes confirms the risks and all excludes, so no refusal may hide another. */
+    risks_check_revision(revision);
+    for (size_t i = 0; is_valid && has_server && i < revision->conf->folder_count; i++) {
+        const struct conf_folder *folder = &revision->conf->folders[i];
+        const enum exit_code code =
+            excludes_more(old, folder, named) ? ask(&leader, folder) : EXIT_DONE;
+
+        if (code != EXIT_DONE)
+            revision->code = code;
+    }
     is_applied = revision_apply(revision);
     for (size_t i = 0; is_applied && i < revision->conf->folder_count; i++) {
         const struct conf_folder *folder = &revision->conf->folders[i];

@@ -8,6 +8,7 @@
 #include "cli/commands/recover/recover_internal.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
+#include "cli/setup/risks.h"
 #include "client/backups/earlier.h"
 #include "conf/changes.h"
 
@@ -199,6 +200,8 @@ preview_print(const struct promote *self, uint64_t uploads)
                 self->conf->folders[i].path);
     print_versions(self, backup);
     warn_of_full_disks(self->conf->workspace, backup);
+    if (self->revision.conf)
+        risks_preview(self->conf, self->revision.conf);
 }
 
 bool

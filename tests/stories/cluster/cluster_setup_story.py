@@ -185,7 +185,7 @@ def test_init_names_the_way_for_a_server_that_was_a_node_before(rig):
 @in_cluster(starts=False)
 def test_a_refused_init_changes_nothing(rig):
     ann = Operator(rig)
-    ann.knarr("a", "init", "--dir", "data", "--disk", "usb")
+    ann.knarr("a", "init", "--dir", "data", "--disk", "usb", "--yes")
     before = ann.files("a")
     has(ann.init(code=1), "knarr backup remove disk", "nothing was changed")
     assert ann.files("a") == before

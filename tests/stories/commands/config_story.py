@@ -11,7 +11,9 @@ import tempfile
 import urllib.request
 
 from services import free_ports
-from support import backup, content_of, has, needs_root, project_path, until
+from support import MIB, backup, content_of, has, needs_root, project_path, replace, until
+from support.disks import Mounted
+from support.health import expect
 
 PACKAGED = project_path("packaging/ov.conf")
 SAME_DISK = "is on the primary's disk"
@@ -85,6 +87,77 @@ def test_add_reload_and_status_warn_of_the_primarys_disk(site):
         assert site.stop() == 0
 
 
+def refused_as_risky(site, *words):
+    said = unchanged(site, *words)
+    has(said.splitlines()[0], "may not be mounted", "--yes")
+    return said
+
+
+def test_a_backup_on_the_primarys_disk_needs_yes_once(site):
+    site.confirms_risks = False
+    site.configure([])
+    site.start()
+    for words in ("backup", "add", "usb", "usb/knarr"), ("config", "set", "storage.agfs.backups.items[]", json.dumps(backup("usb", "usb/knarr"))):
+        has(refused_as_risky(site, *words), "'usb'", "on the primary's disk")
+        assert not os.path.exists(site.path("usb"))
+    site.knarr("backup", "add", "usb", "usb/knarr", "--yes")
+    site.knarr("config", "set", "backup.usb.keep_days", "90")
+    expect(site, "same_disk", "usb")
+
+
+def test_no_command_leaves_a_folder_and_all_its_copies_on_one_disk(site):
+    site.confirms_risks = False
+    with Mounted(site, "big", 16 * MIB), Mounted(site, "usb", 16 * MIB):
+        os.mkdir(site.path("big/films"))
+        replace(site.path("big/films/1"), "x" * 100_000)
+        site.configure([])
+        site.start()
+        site.knarr("backup", "add", "near", "big/knarr")
+        has(refused_as_risky(site, "folder", "add", "big/films", "--no-copy"), site.path("big/films"), "all its backups")
+        site.knarr("folder", "add", "big/films")
+        site.in_sync()
+        refused_as_risky(site, "config", "set", "knarr.folders[0].copy", "false")
+        has(site.run("folder", "add", "big/films", "--no-copy", "--exclude", "1").stderr.decode(), "all its backups", "leave the copy")
+        site.knarr("backup", "add", "usb", "usb/knarr")
+        site.knarr("folder", "add", "big/films", "--no-copy")
+        site.in_sync()
+        assert "folder_same_disk" not in site.knarr("status")
+        refused_as_risky(site, "backup", "remove", "usb")
+        site.knarr("backup", "remove", "usb", "--yes")
+        has(expect(site, "folder_same_disk", "viking://resources/films"), "--copy")
+        site.knarr("backup", "remove", "near", "--force")
+        refused_as_risky(site, "backup", "add", "near", "big/knarr")
+        assert site.stop() == 0
+
+
+def test_an_unplugged_backup_is_not_taken_for_one_on_the_folders_disk(site):
+    site.confirms_risks = False
+    os.mkdir(site.path("films"))
+    with Mounted(site, "usb", 16 * MIB):
+        site.configure([backup("usb", site.path("usb/knarr"), keep_days=30, away_days=7)])
+        site.start()
+        site.write("a", "a", "--wait")
+        assert site.stop() == 0
+    site.start()
+    site.knarr("folder", "add", "films", "--no-copy")
+    assert "folder_same_disk" not in site.knarr("status")
+
+
+def test_an_address_for_another_tool_never_becomes_a_directory(site):
+    site.configure()
+    site.start()
+    site.write("d/a", "a", "--wait")
+    before = sorted(os.listdir(site.directory))
+    for words in ["backup add nas ann@nas:/backup", "backup add nas b2:bucket", r"backup add nas \\nas\backup", "get -r d nas:d",
+                  "backup rescue b1 nas:d", "recover --location b1 --to nas:d", "recover --location b1 --dir nas:d",
+                  "init --config new.conf --disk nas:d"]:
+        has(unchanged(site, *words.split(), code=2), "an address for another tool")
+    for key in "backup.b1.local.local_dir", "knarr.primary_dir", "storage.workspace":
+        has(unchanged(site, "config", "set", key, "nas:d"), "an address for another tool")
+    assert sorted(os.listdir(site.directory)) == before
+    site.knarr("backup", "add", "nas", "./nas:d")
+
+
 def test_sudo_makes_the_directory_for_the_servers_user(site):
     needs_root()
     packaged(site)
@@ -103,7 +176,8 @@ def test_sudo_makes_the_directory_for_the_servers_user(site):
 def test_commands_at_the_same_time_lose_no_change(site):
     site.configure([])
     site.start()
-    commands = [site.start_client("config", "set", "storage.agfs.backups.items[]", json.dumps(backup(name, site.path(name)))) for name in "abcdef"]
+    commands = [site.start_client("config", "set", "--yes", "storage.agfs.backups.items[]", json.dumps(backup(name, site.path(name))))
+                for name in "abcdef"]
     refused = site.start_client("config", "set", "knarr.envelope", "v1")
     assert [command.wait() for command in (*commands, refused)] == [0] * 6 + [1]
     assert sorted(item["name"] for item in json.loads(content_of(site.conf))["storage"]["agfs"]["backups"]["items"]) == list("abcdef")

@@ -8,8 +8,10 @@ import shutil
 
 import pytest
 
+from services import free_ports
 from support import backup, content_of, has, needs_no_worker, tree, until
 from support.damage import rot
+from support.health import expect
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a disk, and be another user")
 
@@ -49,6 +51,27 @@ def test_an_exfat_disk_of_root_gets_the_advice_to_mount_it_for_the_user(site):
     site.start()
     site.write("a", "a")
     until(lambda: "mount that disk with -o uid=nobody" in site.status("usb")["reason"], "the advice")
+
+
+def test_a_plain_backup_on_an_open_exfat_disk_needs_yes(site):
+    needs_no_worker("the command looks at the disk")
+    site.confirms_risks = False
+    site.disk("exfat", site.path("disk"))
+    site.configure([])
+    site.start()
+    line = site.knarr("backup", "add", "far", "--worker", "--host", "localhost", "--port", str(free_ports(1)[0])).strip()
+    joined = site.run("join", line, "--dir", "disk/far", "--config", "far.conf", name="knarr-worker")
+    has(joined.stderr.decode(), "umask=077", "--yes")
+    has(site.refused("backup", "add", "usb", "disk/usb"), "may not be mounted", "other users", "umask=077")
+    assert (joined.returncode, os.listdir(site.path("disk"))) == (1, [])
+    site.knarr("backup", "add", "usb", "disk/usb", "--yes")
+    has(expect(site, "backup_exposed", "usb"), "umask=077")
+    site.knarr("backup", "remove", "usb", "--force")
+    site.knarr("backup", "remove", "far", "--force")
+    site.knarr("key", "encrypt")
+    site.knarr("backup", "add", "sealed", "disk/sealed")
+    site.in_sync()
+    assert "backup_exposed" not in site.knarr("status")
 
 
 def backup_on(site, file_system):

@@ -30,7 +30,7 @@ def test_init_with_options_writes_a_configuration_and_the_next_commands_work(sit
 
 def test_init_asks_again_after_a_wrong_answer(site):
     create(site, "photos/a.jpg")
-    terminal = Terminal(site, ["knarr", *INIT])
+    terminal = Terminal(site, ["knarr", *INIT, "--yes"])
     terminal.answer("Directory for your files", "photos")
     terminal.expect("has files, such as 'a.jpg'")
     terminal.answer("[~/knarr]", "")
@@ -47,6 +47,21 @@ def test_init_asks_again_after_a_wrong_answer(site):
     site.knarr("rm", "hello.txt", "--wait")
     has(site.knarr("status"), "5 B of versions, kept for 30 days")
     has(site.knarr("restore", "--all", "--at", before), "restored 1 file")
+
+
+def test_init_refuses_a_backup_on_the_primarys_disk_and_an_address(site):
+    site.confirms_risks = False
+    before = tree(site.directory)
+    has(site.refused(*INIT, "--dir", "files", "--disk", "usb"), "may not be mounted", "--yes", "on the primary's disk")
+    assert tree(site.directory) == before
+    terminal = Terminal(site, ["knarr", *INIT])
+    terminal.answer("Directory for your files", "")
+    for answer, reason in ("usb", "may not be mounted"), ("ann@nas:/backup", "an address for another tool"):
+        terminal.answer("second disk", answer)
+        terminal.expect(reason)
+    terminal.answer("second disk", "")
+    terminal.answer("S3 bucket", "")
+    assert (terminal.end()[0], b"backups" in content_of(site.conf)) == (0, False)
 
 
 def test_init_makes_the_key_with_which_a_lost_configuration_comes_back(site):

@@ -266,5 +266,5 @@ def test_backup_add_names_the_recovery_from_a_lost_servers_backup(site):
     shutil.rmtree(site.path("data"))
     site.configure([])
     site.start()
-    said = shell(site, "knarr backup add usb %s --config %s" % (shlex.quote(site.path("my disk")), shlex.quote(site.conf)), code=1)
+    said = shell(site, "knarr backup add usb %s --yes --config %s" % (shlex.quote(site.path("my disk")), shlex.quote(site.conf)), code=1)
     assert shlex.split(COMMAND.search(said)[1])[:4] == ["knarr", "recover", "--location", site.path("my disk")]

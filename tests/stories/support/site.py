@@ -89,6 +89,7 @@ class Site:
         self.as_user = {}  # arguments of Popen; see run_as_nobody()
         self.wrapper = []  # a command that runs the server
         self.disks = []
+        self.confirms_risks = True  # all its directories are on one disk, so run() answers that refusal with --yes
         self.has_key_copy = True  # with encryption, as if a drill had tested it
         self.items = []  # the backups of the last configure()
         # buckets.primary_in_bucket() replaces these two.
@@ -246,10 +247,12 @@ class Site:
             assert not has_marks(done.stdout) and not has_marks(done.stderr), done
             if "key" in words:
                 self.note_key_copy()
-            return done
         finally:
             if is_alone:
                 self.workers.stop()
+        if self.confirms_risks and b"With --yes, knarr would:" in done.stderr:
+            return self.run(*words, "--yes", stdin=stdin, name=name, timeout=timeout, **more)
+        return done
 
     def knarr(self, *words, code=0, stdin=None, name="knarr"):
         """Run a command, assert its exit status, and return its standard output."""

@@ -42,6 +42,7 @@ ONE_DISK = re.compile("|".join([  # a test has a single disk
     r"^knarr: warning: (.* is on the primary's disk|nothing is mounted at).*\n",
     r"^ +note: .* \[same_disk\]\n.*\n", r"; note: backup \S+ is on the primary's disk",
 ]), re.M)
+NEEDS_YES = re.compile(r"\bknarr (init|backup add|config set(?= \S*(local_dir|backups\.items)))\b")  # for the same reason
 ANY_LINES = r"(?:(?!\[exit status).*\n)*"
 END = "\x1e"  # follows the output of a command, with the exit status
 
@@ -92,7 +93,7 @@ class Shell:
 
     def run(self, command):
         """The exit status, and the output as a document shows the output."""
-        typed = replaced(command, self.stand_ins)
+        typed = NEEDS_YES.sub(r"\g<0> --yes", replaced(command, self.stand_ins))
         self.process.stdin.write(("{ %s\n} </dev/null; echo %s$?\n" % (typed, END)).encode())
         self._read(END + r"\d+\n", command)
         if re.search(r"\b(knarrd|openviking-server) .*&$", command):
