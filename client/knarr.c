@@ -5,6 +5,7 @@
 #include "client/result.h"
 
 #include "base/memory.h"
+#include "client/confine.h"
 #include "client/context.h"
 
 #include <errno.h>
@@ -55,15 +56,16 @@ session_duplicate(const struct knarr *other)
             .timeout_ms = other->timeout_ms });
 
     self->is_confined = other->is_confined;
+    self->is_proxy = other->is_proxy;
+    self->visitor = other->visitor;
     free(endpoint);
     return self;
 }
 
-struct knarr *
-knarr_open(const char *endpoint, const struct knarr_identity *identity, struct knarr_result *result)
+/* Connect a new session, or free it. */
+static struct knarr *
+connect_new(struct knarr *self, struct knarr_result *result)
 {
-    static const struct knarr_identity defaults = { .client = NULL };
-    struct knarr *self = session_new(endpoint, identity ? identity : &defaults);
     struct report report;
     enum outcome outcome;
 
@@ -73,6 +75,41 @@ knarr_open(const char *endpoint, const struct knarr_identity *identity, struct k
     if (result_report(result, outcome, &report) != KNARR_DONE)
         knarr_close(&self);
     return self;
+}
+
+struct knarr *
+knarr_open(const char *endpoint, const struct knarr_identity *identity, struct knarr_result *result)
+{
+    static const struct knarr_identity defaults = { .client = NULL };
+
+    return connect_new(session_new(endpoint, identity ? identity : &defaults), result);
+}
+
+struct knarr *
+session_open_for(const char *endpoint, const struct knarr_identity *identity,
+    struct visitor visitor, struct knarr_result *result)
+{
+    struct knarr *self = session_new(endpoint, identity);
+
+    self->is_proxy = true;
+    self->visitor = visitor;
+    return connect_new(self, result);
+}
+
+struct knarr *
+session_duplicate_for(const struct knarr *other, struct visitor visitor)
+{
+    struct knarr *self = session_duplicate(other);
+
+    self->is_proxy = true;
+    self->visitor = visitor;
+    return self;
+}
+
+bool
+session_is_for(const struct knarr *self, struct visitor visitor)
+{
+    return self->visitor.kind == visitor.kind && self->visitor.local_user == visitor.local_user;
 }
 
 void

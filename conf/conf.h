@@ -144,6 +144,8 @@ struct conf_folder {
     char *uri, *target; /* `target` is the URI's path in the places */
     bool is_external;   /* a user runs the watcher, not the server */
     bool has_alarm;     /* for a large loss */
+    bool is_shared;     /* else the copy is private (base/privacy.h) */
+    char *owner;        /* of a private copy; or NULL */
     bool has_copy;      /* else the primary may keep placeholders (base/placeholder.h) */
     char **excludes;    /* ends with NULL; or NULL */
     char **includes;    /* likewise: the network mounts and snapshots that are copied */

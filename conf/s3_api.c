@@ -1,4 +1,5 @@
 #include "conf/s3_api.h"
+#include "conf/text/secrets.h"
 
 #include "base/bucket/credentials.h"
 #include "base/disk.h"
@@ -68,8 +69,8 @@ conf_s3_secret(const struct conf_s3_key *key, struct report *report)
         return read_secret(key, report);
     if (!secret_is_unset(key->secret_key))
         return memory_print("%s", key->secret_key);
-    report_set(report, REFUSED, CAUSE_CONFIG, "the secret of '%s' names a variable that is not set",
-        key->access_key);
+    report_set(report, REFUSED, CAUSE_CONFIG,
+        "the secret of '%s' names a variable that is not set" SECRETS_HINT, key->access_key);
     return NULL;
 }
 

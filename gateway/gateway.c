@@ -1,5 +1,6 @@
 #include "gateway/gateway.h"
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
@@ -69,10 +70,12 @@ static void
 confine(const struct gateway *self)
 {
     const struct conf *conf = self->conf;
+    AUTO_FREE char *marks = memory_print("%s" PRIVACY_DIRECTORY, conf->workspace);
 
     sandbox_enter(&(struct sandbox){ .endpoint = conf->endpoint,
         .readable = self->root >= 0 ? conf->primary.place : NULL,
         .writable = self->uploads,
+        .marks = marks,
         .looks_up_users = !self->s3 && !conf->http.root_key });
 }
 

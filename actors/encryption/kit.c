@@ -1,12 +1,14 @@
 #include "actors/encryption/kit.h"
 
 #include "backends/place/place.h"
+#include "base/cleanup.h"
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/base64.h"
 #include "base/names/path.h"
 #include "conf/named_files.h"
+#include "conf/text/secrets.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -127,13 +129,14 @@ print_kit(const struct conf *conf, const char *root_key_file)
     struct collection collection = { json_object(), 0 };
     char *retired = kit_keys(conf) ? keys_print_retired(kit_keys(conf)) : memory_new(1);
     char *file = places_absolute(conf->file), *text;
+    AUTO_FREE char *settings = secrets_inline(conf->file, conf->text);
     json_t *json;
 
     if (root_key_file)
         add_file(&collection, ROOT_KEY, AT_FDCWD, root_key_file);
     conf_named_files(conf, add_named, &collection);
     json = json_pack("{si so so so sI sb sb ss so}", "format", FORMAT, "settings",
-        encode(view_of(conf->text)), "file", encode(view_of(file ? file : conf->file)), "workspace",
+        encode(view_of(settings)), "file", encode(view_of(file ? file : conf->file)), "workspace",
         encode(view_of(conf->workspace)), "read_ns", (json_int_t) conf->read_ns, "encrypts",
         conf->encrypts, "allows_plain", conf->allows_plain, "retired_keys", retired, "files",
         collection.files);

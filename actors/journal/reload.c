@@ -208,6 +208,7 @@ change(struct journal *self, const struct journal_backup *backups, unsigned acto
     scans_renumber(self, old_index);
     folders_follow_conf(self);
     folder_alarms_load(self);
+    folder_owners_follow_conf(self);
     changes_replan(self, old_index);
     waits_renumber(self, old_index);
     if (open_backups(self, actors, &report) != DONE)

@@ -1,6 +1,7 @@
 #include "actors/manifest/folder_record.h"
 
 #include "base/names/path.h"
+#include "base/privacy.h"
 
 /* A backup may be hostile, and `below` becomes part of a printed command. */
 static bool
@@ -8,6 +9,9 @@ has_valid_paths(const struct message *m)
 {
     if (m->tag == FOLDER_HOME)
         return !path_flaw(m->folder_home.path);
+    if (m->tag == FOLDER_OWNER)
+        return !path_flaw(m->folder_owner.path) &&
+            (m->folder_owner.owner.length == 0 || privacy_is_owner_name(m->folder_owner.owner));
     return !path_flaw(m->alarm.path) && (m->alarm.below.length == 0 || !path_flaw(m->alarm.below));
 }
 
@@ -72,6 +76,18 @@ take_all(struct view *packed, enum message_tag tag)
     return (struct view){ all.at, all.length - packed->length };
 }
 
+bool
+packed_owners_next(struct view *homes, struct message_folder_owner *owner)
+{
+    struct message next;
+
+    take_all(homes, FOLDER_HOME);
+    if (!take_next(homes, FOLDER_OWNER, &next))
+        return false;
+    *owner = next.folder_owner;
+    return true;
+}
+
 struct folder_record
 folder_record_parse(struct view packed)
 {
@@ -83,6 +99,7 @@ folder_record_parse(struct view packed)
     record.head = head.folder_record;
     record.alarms = take_all(&packed, FOLDER_ALARM);
     record.homes = take_all(&packed, FOLDER_HOME);
+    record.homes.length += take_all(&packed, FOLDER_OWNER).length;
     return record;
 }
 

@@ -1,13 +1,14 @@
 #ifndef ACTORS_MANIFEST_FOLDER_RECORD_H
 #define ACTORS_MANIFEST_FOLDER_RECORD_H
 /*
- * folder_record - what every backup stores about the watched folders: the raised alarms, and each
- * folder's *home*, which is the machine and the disk that it lies on. All functions are pure.
+ * folder_record - what every backup stores about the watched folders: the raised alarms, each
+ * folder's *home*, which is the machine and the disk that it lies on, and the owners of the private
+ * copies. All functions are pure.
  *
  * After ransomware, people reinstall the machine, and the catalog goes with it. The backups' newest
  * files are then the attacker's. Only this record says so, and knows the time before the attack.
  *
- *     a record   FOLDER_RECORD  FOLDER_ALARM ...  FOLDER_HOME ...
+ *     a record   FOLDER_RECORD  FOLDER_ALARM ...  FOLDER_HOME ...  FOLDER_OWNER ...
  *     its file   the record, zeros up to a multiple of FOLDER_FILE_BYTES, and a SHA-256 of both
  *
  * The journal makes a new record at each start, and whenever an alarm begins, changes or ends. So one
@@ -30,7 +31,7 @@ constexpr uint64_t QUICK_LOSS_NS = UINT64_C(3'600'000'000'000);
 
 struct folder_record {
     struct message_folder_record head; /* zeros: there is no record */
-    struct view alarms, homes;         /* packed */
+    struct view alarms, homes;         /* packed; the owners follow the homes */
 };
 
 /* Bytes that are no record give one without a head. The result points into the bytes. */
@@ -45,6 +46,7 @@ bool folder_record_is_newer(const struct folder_record *, const struct folder_re
 
 /* Take the next of some packed messages. Returns false at their end. */
 bool packed_homes_next(struct view *homes, struct message_folder_home *);
+bool packed_owners_next(struct view *homes, struct message_folder_owner *); /* skips the homes */
 bool packed_alarms_next(struct view *alarms, struct message_alarm *);
 bool packed_alarms_find(struct view alarms, const char *path, struct message_alarm *);
 void packed_alarms_append(struct bytes *alarms, const struct message_alarm *);

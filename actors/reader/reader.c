@@ -187,9 +187,10 @@ woken(void *state)
 static char *
 copy_texts(struct search_args *args)
 {
-    struct view *const views[] = { &args->path, &args->pattern, &args->after, &args->user };
-    char *texts = memory_new(
-        args->path.length + args->pattern.length + args->after.length + args->user.length);
+    struct view *const views[] = { &args->path, &args->pattern, &args->after, &args->user,
+        &args->closed };
+    char *texts = memory_new(args->path.length + args->pattern.length + args->after.length +
+        args->user.length + args->closed.length);
     size_t used = 0;
 
     for (size_t i = 0; i < sizeof views / sizeof *views; used += views[i++]->length)
@@ -373,6 +374,7 @@ on_read_request(void *state, struct envelope *envelope)
         .pattern = asked->pattern,
         .after = asked->after,
         .user = asked->user,
+        .closed = body_view(envelope_body(envelope)),
         .is_confined = asked->confined,
         .limit = asked->limit,
         .depth = asked->depth,

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "base/privacy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -180,6 +181,12 @@ is_forbidden(const struct search *self)
     return self->args->is_confined && path_is_forbidden_to(view_of(self->path), self->args->user);
 }
 
+static const char *
+closed_top(const struct search *self)
+{
+    return privacy_top_of(self->args->closed, view_of(self->path));
+}
+
 static bool
 is_hidden(const struct search *self)
 {
@@ -289,6 +296,30 @@ is_listed(const struct search *self, uint64_t level)
     return self->args->depth == 0 || level < self->args->depth;
 }
 
+/* Return true if the pattern of a GLOB spells out the way into this directory. */
+static bool
+aims_at(const struct search *self, const char *top)
+{
+    return self->glob && strlen(top) > self->args->path.length &&
+        path_is_under(self->args->pattern,
+            view_of(top + (self->start[1] ? self->args->path.length : 0) + 1));
+}
+
+/* A listing ends with the closed top, and its next page fails. */
+static enum outcome
+pass_closed(struct search *self, const char *top)
+{
+    char uri[URI_BYTES_MAX + 1];
+
+    self->children.has_more = false;
+    if ((self->glob || self->pattern) && !aims_at(self, top))
+        return DONE;
+    if (self->page->count > 0)
+        return end_page_after(self);
+    return report_set(self->report, REFUSED, CAUSE_PERMISSION_DENIED, PRIVACY_REFUSAL,
+        path_to_uri_or_path(top, uri));
+}
+
 /* Visit the next names of the current directory. The last name may become the current directory. */
 static enum outcome
 visit_children(struct search *self)
@@ -329,7 +360,8 @@ walk_on(struct search *self)
 {
     for (;;) {
         if (is_listed(self, self->level)) {
-            const enum outcome outcome = visit_children(self);
+            const char *top = closed_top(self);
+            const enum outcome outcome = top ? pass_closed(self, top) : visit_children(self);
 
             if (outcome != DONE || self->page->next)
                 return outcome;
@@ -399,7 +431,7 @@ later_page(struct search *self, struct view after)
     note_processed(self, after);
     if (is_within && after.length == 0)
         return grep_file(self, self->start, &position);
-    if (is_within && !is_forbidden(self))
+    if (is_within && !is_forbidden(self) && !closed_top(self))
         outcome = unless_gone(self, grep_file(self, self->path, &position));
     return outcome == DONE ? walk_on(self) : outcome;
 }

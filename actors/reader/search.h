@@ -24,7 +24,8 @@ struct search_args {
     enum search_kind kind;
     struct view path, pattern, after;
     struct view user;
-    bool is_confined;      /* leave out the directories of other users, and unfinished uploads */
+    struct view closed; /* marks (base/privacy.h): a search leaves them out, and a listing fails */
+    bool is_confined;   /* leave out the directories of other users, and unfinished uploads */
     uint64_t limit, depth; /* 0: no limit */
     bool hidden, ignore_case;
     /* Called every few hundred microseconds, and may wait. False: end the page soon. */

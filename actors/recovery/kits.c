@@ -14,8 +14,10 @@
 #include "actors/encryption/root_keys.h"
 #include "actors/recovery/location.h"
 #include "backends/shorthand.h"
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
+#include "conf/text/secrets.h"
 
 static void
 note_kit(struct recovery_run *self, const struct recovery_source *source, const char *text)
@@ -154,7 +156,9 @@ kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
     }
     self->kit_count++;
     source->has_kit = true;
-    if (strcmp(kit.settings, self->conf->text) != 0)
+    AUTO_FREE char *settings = secrets_inline(self->conf->file, self->conf->text);
+
+    if (strcmp(kit.settings, settings) != 0)
         note_kit(self, source, "the kit has other settings than ov.conf");
     kit_fini(&kit);
     if (self->key_copy != 0 && source->backup->bucket)

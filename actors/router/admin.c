@@ -6,6 +6,7 @@
 
 #include "actors/backup/backup.h"
 #include "actors/runtime/sender.h"
+#include "base/cleanup.h"
 #include "base/health/health.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
@@ -75,7 +76,7 @@ on_list_catalog(void *arg, struct envelope *envelope)
     const struct message_list_catalog *m = &envelope_message(envelope)->list_catalog;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r)
+    if (r && privacy_admits_query(r, envelope_message(envelope)))
         send_journal(r->router,
             &(struct message){ .tag = LIST_CATALOG, .list_catalog = { r->number, m->after } },
             NULL);
@@ -87,7 +88,7 @@ on_findings(void *arg, struct envelope *envelope)
     const struct message_findings *m = &envelope_message(envelope)->findings;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && require_place(r, m->place))
+    if (r && require_place(r, m->place) && privacy_admits_query(r, envelope_message(envelope)))
         send_journal(r->router,
             &(struct message){ .tag = FINDINGS, .findings = { r->number, m->place, m->after } },
             NULL);
@@ -295,7 +296,12 @@ on_watcher_report(void *arg, struct envelope *envelope)
 
     if (!r || !request_paths(r, m.uri, view_of("")))
         return;
+    AUTO_FREE char *claimant = privacy_top_of(bytes_view(&r->session->closed), view_of(r->path))
+        ? privacy_owner_name(r->session->visitor.local_user)
+        : nullptr;
+
     session_subscribe(r->router, r->session, NEWS_OF_FOLDERS);
+    m.claimant = view_of(claimant ? claimant : "");
     m.id = r->number;
     m.machine = r->session->machine;
     m.uri = view_of(r->path);

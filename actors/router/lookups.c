@@ -31,11 +31,13 @@ void
 send_read_request(struct request *r, const struct message_read_request *asked)
 {
     struct message message = { .tag = READ_REQUEST, .read_request = *asked };
+    struct body closed;
 
+    body_copy(&closed, bytes_view(&r->session->closed));
     message.read_request.request = r->number;
     message.read_request.path = view_of(r->path);
     message.read_request.user = view_of(r->session->user);
-    host_post(r->router->host, "reader", &message, NULL);
+    host_post(r->router->host, "reader", &message, &closed);
 }
 
 /* Look the path up. Clients see a scope without files as a directory, as in a listing. */
@@ -265,7 +267,7 @@ copy_path(struct request *r, struct view path)
 
     r->path = view_dup(path);
     if (!flaw && !path_is_internal(view_of(path_origin(r->path))))
-        return true;
+        return privacy_admits(r, path_origin(r->path));
     report_set(&report, REFUSED, CAUSE_INVALID_PATH, "the path %s",
         flaw ? flaw : "is reserved by knarr");
     request_answer(r, REFUSED, &report);
@@ -292,7 +294,7 @@ lookup(void *arg, struct envelope *envelope, uint64_t id, struct view name)
     const struct message *message = envelope_message(envelope);
     struct request *r = request_new(arg, envelope, id);
 
-    if (!r || !take_path(r, message->tag, name))
+    if (!r || !take_path(r, message->tag, name) || !privacy_admits_query(r, message))
         return;
     if (may_begin(r->session) && !r->session->waiting)
         begin(r, message);
@@ -555,6 +557,8 @@ on_read_response(void *arg, struct envelope *envelope)
     snprintf(report.text, sizeof report.text, "%.*s", VIEW(m->reason));
     if (r->tag == READ || r->tag == READ_COPY)
         read_answered(r, m, envelope_body(envelope));
+    else if (m->cause == CAUSE_PERMISSION_DENIED && r->tag != GREP) /* it has met a closed top */
+        request_answer(r, m->outcome, &report);
     else if (m->outcome != DONE)
         request_failed(r, m->outcome, &report);
     else

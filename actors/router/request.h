@@ -93,9 +93,10 @@ struct lookup_state {
     size_t queued_length;
     struct request *prev, *next;
 
-    bool is_detailed; /* of a STAT */
-    uint64_t size;    /* of an EXPLAIN */
-    uint64_t readers; /* of an EXPLAIN: the backups that may answer a READ */
+    bool needs_whole_tree; /* a LIST_PAST for the state of a tree */
+    bool is_detailed;      /* of a STAT */
+    uint64_t size;         /* of an EXPLAIN */
+    uint64_t readers;      /* of an EXPLAIN: the backups that may answer a READ */
 };
 
 /* reads.c: a READ. */

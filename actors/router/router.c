@@ -123,6 +123,8 @@ request_paths(struct request *request, struct view uri, struct view to)
     }
     request->uri = view_dup(uri);
     request->path = memory_copy(path, strlen(path));
+    if (!privacy_admits(request, request->path))
+        return false;
     if (to.length == 0)
         return true;
     if (uri_to_path(to, account, user, path, &report) != DONE) {
@@ -131,7 +133,7 @@ request_paths(struct request *request, struct view uri, struct view to)
     }
     request->to_uri = view_dup(to);
     request->to = memory_copy(path, strlen(path));
-    return true;
+    return privacy_admits(request, request->to);
 }
 
 bool
@@ -189,7 +191,7 @@ request_end(struct request *request, const struct message *message, struct body 
 
     if (session && !request->lookup.is_cancelled) {
         counters_note(request, message);
-        session_send(request->router, session, message, take_body);
+        censor_send(request, message, take_body);
     } else if (take_body) {
         body_clear(take_body);
     }
@@ -297,6 +299,7 @@ router_open(void *arg, struct host *host, const void *args, struct report *repor
         disk_may_clone(a->primary_kind->directory(self->primary)))
         self->handover = handover_open(a->endpoint);
     self->locks = path_locks_new();
+    privacy_open(self);
     return DONE;
 }
 
@@ -314,6 +317,7 @@ router_close(void *arg)
         session_end(self, self->sessions);
     handover_close(&self->handover);
     path_locks_free(&self->locks);
+    bytes_free(&self->privacy_marks);
     fibers_cancel(&self->fibers);
     self->primary_kind->close(&self->primary);
 }
@@ -426,6 +430,7 @@ static const struct handler handlers[] = {
     { REPAIR_FILE, on_repair_file },
     { RECALLED, on_recalled },
     { RECONFIGURE, on_reconfigure },
+    { PRIVACY_MARKS, on_privacy_marks },
 };
 
 const struct actor_kind router_actor = {

@@ -8,6 +8,7 @@
  *     receives  GREET, changes, reads, STATUS ...               from clients
  *               COMMITTED STAGED STAGE_CREDIT RECALLED ROUTED   from the journal
  *               RELEASE_FILE REWRITE_FILE RECONFIGURE           from the journal
+ *               PRIVACY_MARKS                                   from the journal
  *               REPAIR_FILE                                     from the journal and the reader
  *               READ_RESPONSE READS                             from the reader
  *               BACKUP_RESPONSE                                 from the verifier

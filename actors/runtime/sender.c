@@ -32,6 +32,19 @@ sender_is_owner(const struct envelope *envelope)
     return *key && streq(key, curve_gateway_key()->server);
 }
 
+/* A peer without an address is a thread of this process. */
+struct visitor
+sender_visitor(const struct envelope *envelope)
+{
+    unsigned user;
+
+    if (*envelope_property(envelope, "User-Id") || !*sender_address(envelope))
+        return (struct visitor){ .kind = VISITOR_ALL };
+    if (sscanf(sender_address(envelope), "localhost:%u:", &user) == 1)
+        return (struct visitor){ VISITOR_LOCAL, user };
+    return (struct visitor){ .kind = VISITOR_NOBODY };
+}
+
 bool
 sender_may_be_gateway(const struct envelope *envelope)
 {

@@ -10,12 +10,16 @@
  * that the kernel reports. Plain TCP has neither.
  */
 
+#include "base/privacy.h"
 #include "transport/message.h"
 
 bool sender_may_be_gateway(const struct envelope *);
 
 /* True for root and the server's user. Over TCP, the server's own key stands for these users. */
 bool sender_is_owner(const struct envelope *);
+
+/* Return whom the kernel or a CURVE key shows the peer to be. */
+struct visitor sender_visitor(const struct envelope *);
 
 /* Return an IP address, or "localhost:UID:GID:PID" at a Unix socket. */
 const char *sender_address(const struct envelope *);

@@ -798,6 +798,10 @@ health_assess(const struct health_facts *facts)
         assess_folder(&facts->folders[i], &health);
         assess_excludes(&facts->folders[i], i, &health);
     }
+    if (facts->secrets)
+        add(&health, HEALTH_SECRETS_READABLE, "", nullptr,
+            "other users can read secrets in ov.conf that may open the private folders: %.1000s",
+            facts->secrets);
     assess_unwatched_alarm(facts, &health);
     assess_unwatched_copies(facts->unwatched_copies, &health);
     for (size_t i = 0; i < facts->place_count; i++) /* after the folders, for their alarms */

@@ -164,6 +164,7 @@ struct health_facts {
     size_t backup_count;
     const char *only_key;   /* the file of a root key without a tested copy */
     bool has_encryption;    /* files need that key */
+    const char *secrets;    /* the settings with secrets that open a private folder to the group */
     const char *excluded;   /* the URI of a file that every backup excludes */
     const char *unguarded;  /* of such a file that has a placeholder, but no folder any more */
     uint64_t required_acks; /* from backups, for each write */

@@ -1,4 +1,5 @@
 #include "base/system/rights.h"
+#include "base/disk.h"
 
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
@@ -485,4 +486,13 @@ rights_private_mode(mode_t mode)
     const bool keeps_group = mode & S_IWGRP && !(mode & S_IWOTH);
 
     return mode & ALLPERMS & ~(mode_t) (keeps_group ? S_IRWXO : S_IRWXG | S_IRWXO);
+}
+
+void
+rights_close_directory(int fd)
+{
+    struct stat found;
+
+    if (fd >= 0 && disk->stat(fd, &found) == 0 && found.st_mode & (S_IRWXG | S_IRWXO))
+        disk->chmod(fd, found.st_mode & ALLPERMS & ~(mode_t) (S_IRWXG | S_IRWXO));
 }

@@ -16,6 +16,7 @@
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
 #include "conf/conf.h"
+#include "conf/text/secrets.h"
 
 #include <ctype.h>
 #include <sys/random.h>
@@ -149,9 +150,9 @@ set_up_http(struct conf **conf)
     if (!revision.conf->http.root_key)
         revision_set(&revision, "server.root_api_key", random_text());
     if (revision_apply(&revision))
-        call_notice("from now on, the page, HTTP and WebDAV ask everybody for a key. The key with "
-                    "all rights is server.root_api_key in %s",
-            revision.conf->file);
+        call_notice(
+            "from now on, the page, HTTP and WebDAV ask everybody for a key. The key with "
+            "all rights is printed by: " CMD "knarr config get server.root_api_key" CMD_END);
     return end_setup(&revision, conf);
 }
 
@@ -247,7 +248,8 @@ add_for_http(struct access_command *self, const struct listed_key *key)
             "knarr config set server.auth_mode api_key server.root_api_key -" CMD_END,
             self->conf->cluster.name ? " on each node" : "");
     if (secret_is_unset(http->root_key))
-        return call_failed("server.root_api_key names a variable that is not set for this command");
+        return call_failed(
+            "server.root_api_key names a variable that is not set for this command" SECRETS_HINT);
     if (change_list(self, insert_key) != EXIT_DONE)
         return EXIT_FAILED;
     text = listed_key_for_http(key, http->root_key);

@@ -39,6 +39,7 @@ enum exit_code run_cluster_switch(struct call *);
 enum exit_code run_config_apply(struct call *);
 enum exit_code run_config_explain(struct call *);
 enum exit_code run_config_get(struct call *);
+enum exit_code run_config_hide_secrets(struct call *);
 enum exit_code run_config_plan(struct call *);
 enum exit_code run_config_reload(struct call *);
 enum exit_code run_config_set(struct call *);

@@ -17,6 +17,7 @@
 #include "cli/line/options.h"
 #include "cli/line/watched_path.h"
 #include "cli/output/json.h"
+#include "client/confine.h"
 #include "conf/conf.h"
 
 #include <ctype.h>
@@ -235,6 +236,24 @@ find_listed(struct sharing *self, struct call *call)
     return true;
 }
 
+/* Ask as the S3 gateway would. */
+static bool
+is_private(const struct call *call, const char *uri)
+{
+    struct knarr *stranger =
+        session_duplicate_for(call->knarr, (struct visitor){ .kind = VISITOR_NOBODY });
+    struct knarr_result result;
+    char *found = nullptr;
+
+    knarr_stat(stranger, uri, copy_file_uri, &found, &result);
+    const bool is_refused = strcmp(result.cause, cause_name(CAUSE_PERMISSION_DENIED)) == 0;
+
+    knarr_result_clear(&result);
+    knarr_close(&stranger);
+    free(found);
+    return is_refused;
+}
+
 static enum exit_code
 share(struct call *call, const struct conf *conf, uint64_t seconds)
 {
@@ -252,6 +271,11 @@ share(struct call *call, const struct conf *conf, uint64_t seconds)
     else if (!uri || !find_path(&self, uri, self.path))
         code = call_failed("%s is a directory; a link leads to one file",
             watched_path_name(call->arguments[0]).text);
+    else if (is_private(call, uri))
+        code = call_failed("%s is in a private folder, which no link of S3 can reach. Use Share on "
+                           "the server's page, or open the whole folder to all clients with 'knarr "
+                           "folder add --shared'",
+            watched_path_name(uri).text);
     else
         code = find_listed(&self, call) ? share_file(&self, uri, seconds) : EXIT_FAILED;
     conf_free(&self.conf);

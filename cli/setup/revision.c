@@ -11,6 +11,7 @@
 #include "client/backups/operate.h"
 #include "conf/changes.h"
 #include "conf/text/edit.h"
+#include "conf/text/secrets.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -136,6 +137,13 @@ save(struct revision *self, const char *text)
 bool
 revision_save(struct revision *self)
 {
+    struct report report;
+
+    if (!revision_check(self))
+        return false;
+    if (secrets_have_readers(self->conf) &&
+        secrets_hide(&self->text, self->conf, self->old, &report) != DONE)
+        self->code = call_failed("%s", report.text);
     return revision_check(self) && save(self, self->text);
 }
 

@@ -17,7 +17,7 @@ enum { CURVE_FILE_BYTES = 4096 };
 
 /* What knarr, or an editor, appends to the name of a key or of ov.conf. */
 static const char *const endings[] = { "", ".new", ".knarr-new", ".retired", ".retired.new",
-    ".unused", ".before-knarr", ".from-backup", ".replaced", "~", NULL };
+    ".unused", ".before-knarr", ".from-backup", ".replaced", ".secrets", "~", NULL };
 
 struct own_secret {
     struct own_secret *next;

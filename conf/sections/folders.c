@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/names/path.h"
 #include "base/names/uri.h"
+#include "base/privacy.h"
 #include "conf/places.h"
 #include "conf/sections/sections.h"
 
@@ -26,6 +27,8 @@ static const struct key folder_keys[] = {
     { ROW_FLAG("external", conf_folder, is_external, false) },
     { ROW_FLAG("copy", conf_folder, has_copy, true) },
     { ROW_FLAG("alarm", conf_folder, has_alarm, true) },
+    { ROW_FLAG("shared", conf_folder, is_shared, false) },
+    { ROW_TEXT("owner", conf_folder, owner, NULL) },
     { ROW_READ("exclude", read_excludes) },
     { ROW_READ("include", read_includes) },
     { ROW_NUMBER("away_days", conf_folder, away_days, 0, 0, 3650, "days") },
@@ -74,6 +77,9 @@ read_folder(struct conf_reader *self, json_t *json, const struct json_path *wher
     if (!folder.path)
         complain(self, &(struct json_path){ where, "path", 0 },
             "name a local directory, such as '/srv/docs'");
+    if (folder.owner && !privacy_is_owner_name(view_of(folder.owner)))
+        complain(self, &(struct json_path){ where, "owner", 0 },
+            "give a user's name or number, such as \"ann\" or \"1000\"");
     resolve_target(self, &(struct json_path){ where, "uri", 0 }, &folder);
     conf->folders = memory_resize(conf->folders, (conf->folder_count + 1) * sizeof folder);
     conf->folders[conf->folder_count++] = folder;
@@ -96,6 +102,7 @@ free_folders(struct conf *conf)
         free(conf->folders[i].path);
         free(conf->folders[i].uri);
         free(conf->folders[i].target);
+        free(conf->folders[i].owner);
         free(conf->folders[i].text);
         text_list_free(conf->folders[i].excludes);
         text_list_free(conf->folders[i].includes);

@@ -1,7 +1,9 @@
 #include "conf/text/expand.h"
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "conf/text/locate.h"
+#include "conf/text/secrets.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -120,9 +122,15 @@ put_variable(struct expansion *self, struct view reference, struct view name)
 {
     char *key = view_dup(name);
     const char *value = getenv(key);
+    AUTO_FREE char *secret =
+        view_begins(name, SECRETS_VARIABLE) && self->string && self->reader->conf
+        ? secrets_find(self->reader->conf->file, name)
+        : nullptr;
 
     free(key);
     self->at += reference.length;
+    if (secret)
+        return put(self, view_of(secret));
     if (value)
         return put_value(self, checked_value(self, reference, value));
     note_unset(self, reference);
@@ -200,7 +208,10 @@ expand_warn_of_unset(struct conf_reader *reader, const json_t *used)
             continue;
         line += locate_offset((struct view){ rest, (size_t) (found - rest) }, SIZE_MAX) - 1;
         rest = found + 1;
-        if (!text || strstr(text, reference))
+        if (view_begins(view_of(reference), "$" SECRETS_VARIABLE))
+            warn_line(reader, line, "cannot read %s from %.300s" SECRETS_SUFFIX "; try sudo",
+                reference, reader->conf->file);
+        else if (!text || strstr(text, reference))
             warn_line(reader, line, "%s is not set in the environment and stays as it is written",
                 reference);
     }

@@ -8,6 +8,7 @@
  * In a JSON string, a value must not contain quotes, backslashes or control characters. Outside of
  * strings, a value must be a complete JSON value. So a variable cannot add a key or close an object
  * unnoticed. References to unset variables stay unchanged. Line numbers stay the same.
+ * The variables of secrets.h come from their own file.
  */
 
 #include "conf/text/problems.h"

@@ -382,7 +382,7 @@ fs_restore(struct request *request)
 
     if (!version_init(&self, request))
         return;
-    reader = session_take(request->gateway->sessions, who->account, who->user, &self.result);
+    reader = session_take_for(request->gateway->sessions, who, &self.result);
     self.rollback = (struct rollback){ reader, request->knarr, self.listing.time, clock_wall_ns(),
         .overwrites = true };
     answer_version(&self, reader, restore_version);

@@ -126,6 +126,8 @@ restrict_files(const struct sandbox *self)
         allow_path(&rules, "/proc/self", TO_BROWSE);
     if (self->readable)
         allow_path(&rules, self->readable, TO_BROWSE);
+    if (self->marks)
+        allow_path(&rules, self->marks, TO_BROWSE);
     allow_path(&rules, self->writable, TO_WRITE);
     allow_server(&rules, self);
     error = syscall(SYS_landlock_restrict_self, rules.fd, 0) == 0 ? 0 : errno;

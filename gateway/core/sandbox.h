@@ -18,6 +18,7 @@ struct sandbox {
     const char *readable; /* a directory, or NULL */
     const char *writable; /* a directory */
     bool looks_up_users;  /* the owners of connections, and their groups */
+    const char *marks;    /* another directory to read, or NULL */
 };
 
 /* Confine this process.  False: Landlock or seccomp is missing. */

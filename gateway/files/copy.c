@@ -210,7 +210,7 @@ copy_tree(struct request *request, struct copy *copy, struct knarr_result *resul
     struct sessions *sessions = request->gateway->sessions;
     const struct identity *who = &request->identity;
 
-    self.source = session_take(sessions, who->account, who->user, result);
+    self.source = session_take_for(sessions, who, result);
     if (!self.source)
         return result->outcome;
     self.from = request_canonical(request, copy->from);

@@ -67,7 +67,7 @@ quick_write(struct request *request, const char *uri, struct view content,
 
     assert(current_loop && !request->knarr);
     if (current_loop->writes < WRITES_MAX)
-        quick.session = session_take_idle(sessions, who->account, who->user);
+        quick.session = session_take_idle(sessions, who);
     if (!quick.session)
         return;
     quick.uri = view_dup(view_of(uri));

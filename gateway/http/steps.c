@@ -219,7 +219,7 @@ exchange_with_session(struct exchange *self, void (*act)(void *), void *context)
         act(context);
         return true;
     }
-    request->knarr = session_take(sessions, who->account, who->user, &result);
+    request->knarr = session_take_for(sessions, who, &result);
     if (!request->knarr) {
         answer_failure(request, &result, request->path);
         return false;

@@ -15,6 +15,7 @@
 #include "gateway/metrics/traffic.h"
 #include "gateway/monitor/monitor.h"
 #include "gateway/request/answer.h"
+#include "gateway/server/private.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -295,7 +296,7 @@ metrics(struct request *request)
 
     if (is_up) {
         print_states(&out, view);
-        print_health(&out, monitor_health(view, request->identity.role == ROLE_ROOT));
+        print_health(&out, monitor_health(view, private_shows_all(request)));
         print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);

@@ -11,6 +11,7 @@
 #include "gateway/monitor/page_scan.h"
 #include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
+#include "gateway/server/private.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 
@@ -67,7 +68,7 @@ address_json(const struct conf_backend *backend)
  * and reason.
  */
 static json_t *
-backup_json(const struct monitored_backup *backup, const struct health *health, enum role role)
+backup_json(const struct monitored_backup *backup, const struct health *health, bool shows_all)
 {
     const struct knarr_backup_status *status = &backup->status;
     const struct rate rate = samples_rate(&backup->samples);
@@ -77,8 +78,8 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
         json_pack("{s:o, s:s, s:s, s:b, s:f, s:o, s:o, s:f, s:f, s:f, s:o, s:o}", "name",
             text_json(status->backup), "kind", status->kind, "state", status->state, "is_healthy",
             health_is_ok_for(health, status->backup), "lag_s", (double) status->lag_ms / 1000,
-            "reason", text_json(role == ROLE_ROOT ? status->reason : ""), "oldest_uri",
-            text_json(role == ROLE_ROOT ? status->oldest_uri : ""), "next_try_s",
+            "reason", text_json(shows_all ? status->reason : ""), "oldest_uri",
+            text_json(shows_all ? status->oldest_uri : ""), "next_try_s",
             (double) status->probe_ms / 1000, "changes_per_s", rate.changes_per_s, "bytes_per_s",
             rate.bytes_per_s, "ends_in_s", seconds_json(rate.ends_in_s), "room",
             space_json(backup->space)));
@@ -185,11 +186,11 @@ observer_backups(struct request *request)
 
     for (size_t i = 0; i < view->count; i++)
         json_array_append_new(backups,
-            backup_json(view->backups[i], &view->health, request->identity.role));
+            backup_json(view->backups[i], &view->health, private_shows_all(request)));
     all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
         has_rules(request->gateway->conf), "health",
-        health_json(monitor_health(view, request->identity.role == ROLE_ROOT)), "server",
-        view->server, "primary", space_json(view->primary), "backups", backups);
+        health_json(monitor_health(view, private_shows_all(request))), "server", view->server,
+        "primary", space_json(view->primary), "backups", backups);
     json_object_set_new(all, "primary_faults",
         json_integer((json_int_t) view->primary_status.faults));
     json_object_set_new(all, "primary_scanned_s",

@@ -17,6 +17,7 @@
 #include "gateway/monitor/monitor.h"
 #include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
+#include "gateway/server/private.h"
 #include "gateway/wire/text.h"
 
 #include <inttypes.h>
@@ -113,7 +114,7 @@ static json_t *
 components(const struct request *request, const struct monitor_view *view, json_t *errors)
 {
     json_t *all = json_object();
-    const struct health *health = monitor_health(view, request->identity.role == ROLE_ROOT);
+    const struct health *health = monitor_health(view, private_shows_all(request));
 
     for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
         json_array_append_new(errors,

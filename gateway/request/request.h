@@ -23,6 +23,7 @@
 
 #include "base/names/uri.h"
 #include "base/outcome.h"
+#include "base/privacy.h"
 #include "base/sums/sums.h"
 #include "base/view.h"
 #include "client/knarr.h"
@@ -39,6 +40,7 @@ enum role { ROLE_ANYONE, ROLE_READER, ROLE_USER, ROLE_ADMIN, ROLE_ROOT };
 struct identity {
     char *account, *user;
     enum role role;
+    struct visitor visitor; /* for private folders; zeros: nobody */
 };
 
 /* The key on which a request depends: gateway/users/credential.h. */

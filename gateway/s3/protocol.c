@@ -139,8 +139,10 @@ take_identity(struct call *self)
     exchange->is_guest = call_is_guest(self);
     exchange->is_read_only = self->access->is_read_only ||
         (exchange->is_guest && is_among(self->head.method, "GET HEAD"));
-    self->request->identity = (struct identity){ view_dup(view_of(self->access->account)),
-        view_dup(view_of(self->service->gateway->conf->default_user)), ROLE_ROOT };
+    self->request->identity =
+        (struct identity){ .account = view_dup(view_of(self->access->account)),
+            .user = view_dup(view_of(self->service->gateway->conf->default_user)),
+            .role = ROLE_ROOT };
 }
 
 /* Set the key, and return the name of the bucket. .at is NULL for the service. */

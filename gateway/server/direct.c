@@ -11,6 +11,7 @@
 #include "base/system/nofollow.h"
 #include "conf/gateway/excerpt.h"
 #include "gateway/core/context.h"
+#include "gateway/server/private.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -77,7 +78,8 @@ find_path(const struct request *request, const char *uri, char path[PATH_BYTES_M
     return request->gateway->root >= 0 &&
         uri_to_path(view_of(uri), view_of(who->account), view_of(who->user), path, &report) ==
         DONE &&
-        !path_is_in_uploads(view_of(path)); /* only the backend can read a part */
+        !path_is_in_uploads(view_of(path)) && /* only the backend can read a part */
+        !private_may_cover(request->gateway->conf, path);
 }
 
 static bool

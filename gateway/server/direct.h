@@ -8,7 +8,7 @@
  * The primary has every change before the client gets the answer.  So a file of a local primary is
  * equal to the server's answer, unless the file is encrypted, redirected or damaged. In a cluster,
  * only the server knows whether this node still leads. If backups serve reads, the server chooses
- * the source.
+ * the source. And only the server decides who may read a private folder.
  *
  * A request "without a session" has no connection to the server, because it runs in an HTTP thread,
  * which must not block. "Cached" means in the kernel's cache.

@@ -21,7 +21,7 @@ open_relay(struct request *request, uint64_t size,
     struct relay *self = request->relay = memory_new(sizeof *self);
 
     request->gateway->relays++;
-    self->knarr = session_take(request->gateway->sessions, who->account, who->user, result);
+    self->knarr = session_take_for(request->gateway->sessions, who, result);
     request->knarr = self->knarr;
     if (self->knarr && choose(request, &self->to))
         self->put = put_open(self->knarr, self->to.uri, size, &self->to.options);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "client/confine.h"
+#include "gateway/request/request.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -52,14 +53,15 @@ idle_fini(struct idle *idle)
 }
 
 /* Take the session with the latest use, because the server may have closed older sessions. */
-struct knarr *
-session_take_idle(struct sessions *self, const char *account, const char *user)
+static struct knarr *
+take_idle(struct sessions *self, const char *account, const char *user, struct visitor visitor)
 {
     struct idle found = { NULL, NULL, NULL };
 
     pthread_mutex_lock(&self->mutex);
     for (size_t i = self->count; i-- > 0 && !found.knarr;)
-        if (strcmp(self->idle[i].account, account) == 0 && strcmp(self->idle[i].user, user) == 0)
+        if (strcmp(self->idle[i].account, account) == 0 && strcmp(self->idle[i].user, user) == 0 &&
+            session_is_for(self->idle[i].knarr, visitor))
             found = take_at(self, i);
     pthread_mutex_unlock(&self->mutex);
     free(found.account);
@@ -67,16 +69,35 @@ session_take_idle(struct sessions *self, const char *account, const char *user)
     return found.knarr;
 }
 
+static struct knarr *
+take(struct sessions *self, const char *account, const char *user, struct visitor visitor,
+    struct knarr_result *result)
+{
+    struct knarr_identity identity = self->identity;
+    struct knarr *found = take_idle(self, account, user, visitor);
+
+    identity.account = account;
+    identity.user = user;
+    return found ? found : session_open_for(self->endpoint, &identity, visitor, result);
+}
+
+struct knarr *
+session_take_idle(struct sessions *self, const struct identity *who)
+{
+    return take_idle(self, who->account, who->user, who->visitor);
+}
+
+struct knarr *
+session_take_for(struct sessions *self, const struct identity *who, struct knarr_result *result)
+{
+    return take(self, who->account, who->user, who->visitor, result);
+}
+
 struct knarr *
 session_take(struct sessions *self, const char *account, const char *user,
     struct knarr_result *result)
 {
-    struct knarr_identity identity = self->identity;
-    struct knarr *found = session_take_idle(self, account, user);
-
-    identity.account = account;
-    identity.user = user;
-    return found ? found : knarr_open(self->endpoint, &identity, result);
+    return take(self, account, user, (struct visitor){ .kind = VISITOR_NOBODY }, result);
 }
 
 void

@@ -71,13 +71,30 @@ read_key(const struct request *request, char key[KEY_BYTES_MAX])
 
 /* ---- the three modes --------------------------------------------------------------------- */
 
+/* Without keys, anybody can name any user in a header. So only the kernel's word counts. */
+static struct visitor
+visitor_of(const struct request *request, enum role role)
+{
+    const uid_t local_user = request->exchange->local_user;
+
+    if (role == ROLE_ANYONE)
+        return (struct visitor){ .kind = VISITOR_NOBODY };
+    if (!request->gateway->conf->http.root_key || request->gateway->conf->http.auth == AUTH_DEV)
+        return local_user == PEER_UNKNOWN_USER ? (struct visitor){ .kind = VISITOR_NOBODY }
+                                               : (struct visitor){ VISITOR_LOCAL, local_user };
+    if (role == ROLE_ROOT)
+        return (struct visitor){ .kind = VISITOR_ALL };
+    return (struct visitor){ .kind = role == ROLE_ADMIN ? VISITOR_ADMIN : VISITOR_KEY };
+}
+
 static void
 set_identity(struct request *request, const char *account, const char *user, enum role role)
 {
     identity_fini(&request->identity);
     request->identity = (struct identity){ .account = view_dup(view_of(account)),
         .user = view_dup(view_of(user)),
-        .role = role };
+        .role = role,
+        .visitor = visitor_of(request, role) };
 }
 
 static const char *
@@ -286,13 +303,24 @@ find_anyone(struct request *request)
     return true;
 }
 
+/* A link only reads, but it reaches the private folders that its maker's listed key reaches. */
+static void
+set_identity_of_link(struct request *request)
+{
+    const struct listed_key *key = &request->credential.key;
+
+    set_identity(request, request_query(request, "account"), request_query(request, "user"),
+        ROLE_READER);
+    if (key->record && strcmp(key->role, "admin") == 0)
+        request->identity.visitor.kind = VISITOR_ADMIN;
+}
+
 static bool
 find_by_link(struct request *request)
 {
     request->exchange->is_guest = link_is_valid(request);
     if (request->exchange->is_guest)
-        set_identity(request, request_query(request, "account"), request_query(request, "user"),
-            ROLE_READER);
+        set_identity_of_link(request);
     else if (credential_asks_for_list(request))
         return false;
     else
@@ -341,5 +369,5 @@ identity_fini(struct identity *identity)
 {
     free(identity->account);
     free(identity->user);
-    *identity = (struct identity){ NULL, NULL, ROLE_ANYONE };
+    *identity = (struct identity){ .role = ROLE_ANYONE };
 }

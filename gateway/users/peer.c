@@ -20,8 +20,6 @@
 enum { CACHE_SLOTS = 64, CACHE_MS = 10000, GROUPS_MAX = 1024, NAMES_BYTES = 4096 };
 enum { LOOPBACK_INDEX = 1 }; /* the same in every network namespace */
 
-#define UNKNOWN_USER ((uid_t) -1)
-
 static bool has_sock_diag = true; /* set before the first connection */
 
 /* ---- the owner of a connection ----------------------------------------------------------- */
@@ -123,7 +121,7 @@ peer_owner(const struct conf *conf, int fd)
 
     if (conf->http.root_key || !ask_kernel(fd, false, &found) || found.idiag_inode == 0 ||
         found.idiag_state == TCP_LISTEN)
-        return UNKNOWN_USER;
+        return PEER_UNKNOWN_USER;
     return found.idiag_uid;
 }
 
@@ -173,8 +171,8 @@ peer_find(const struct request *request)
     if (user == 0 || user == geteuid() || !has_sock_diag ||
         !find_socket(request->gateway->conf, &socket))
         return PEER_ALLOWED;
-    return user != UNKNOWN_USER && socket.st_mode & S_IWGRP ? cached_permission(user)
-                                                            : PEER_REFUSED;
+    return user != PEER_UNKNOWN_USER && socket.st_mode & S_IWGRP ? cached_permission(user)
+                                                                 : PEER_REFUSED;
 }
 
 static bool

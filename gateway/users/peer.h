@@ -22,6 +22,8 @@
  */
 void peer_start(const struct conf *, int listener);
 
+#define PEER_UNKNOWN_USER ((uid_t) -1)
+
 /* Return the user at the other end of a new connection.  With keys, the kernel is not asked. */
 uid_t peer_owner(const struct conf *, int fd);
 

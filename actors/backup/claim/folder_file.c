@@ -15,6 +15,7 @@
 #include "actors/manifest/folder_record.h"
 #include "base/disk.h"
 #include "base/log.h"
+#include "base/system/rights.h"
 
 #include <fcntl.h>
 
@@ -96,6 +97,16 @@ reuse_space(struct backup *self, struct blocking place, struct view file)
         put_file(self, place, file, &ignored) == DONE;
 }
 
+/* The members of the server's group may use its socket, but must not read private files here. */
+static void
+close_if_private(struct blocking place, struct view record)
+{
+    struct view homes = folder_record_parse(record).homes;
+
+    if (place.kind->directory && packed_owners_next(&homes, &(struct message_folder_owner){}))
+        rights_close_directory(place.kind->directory(place.backend));
+}
+
 enum outcome
 folder_file_store(struct backup *self, struct blocking place, struct report *report)
 {
@@ -104,6 +115,7 @@ folder_file_store(struct backup *self, struct blocking place, struct report *rep
 
     if (!folder_file_is_due(self))
         return DONE;
+    close_if_private(place, bytes_view(&self->claim->folder_file.record));
     file = folder_record_pack_file(bytes_view(&self->claim->folder_file.record));
     self->claim->folder_file.is_stored = true; /* unless the next record comes meanwhile */
     outcome = put_file(self, place, bytes_view(&file), report);

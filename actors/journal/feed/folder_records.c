@@ -20,6 +20,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/names/path.h"
+#include "base/privacy.h"
 
 #include <sys/param.h>
 
@@ -65,9 +66,15 @@ journal_note_folder_record(struct catalog *catalog, const struct folder_record *
     [[gnu::cleanup(bytes_free)]] struct bytes packed = folder_record_pack(record);
     struct view homes = record->homes;
     struct message_folder_home home;
+    struct message_folder_owner owner;
 
     while (packed_homes_next(&homes, &home))
         save_home(catalog, &home);
+    while (packed_owners_next(&homes, &owner)) {
+        AUTO_FREE char *path = view_dup(owner.path), *name = view_dup(owner.owner);
+
+        journal_note_privacy_mark(catalog, path, name);
+    }
     catalog_note_bytes(catalog, NEWEST_RECORD, bytes_view(&packed));
     catalog_note_bytes(catalog, UNCLAIMED, alarms);
     catalog_note_number(catalog, IS_RECOVERED, true);
@@ -106,6 +113,12 @@ folder_records_note_home(struct journal *self, const struct message_folder_home 
     if (home->machine == old.machine && home->disk_depth == old.disk_depth)
         return;
     save_home(self->catalog, home);
+    folder_records_renew(self);
+}
+
+void
+folder_records_renew(struct journal *self)
+{
     self->feeds->folder_record.epoch = 0;
 }
 
@@ -242,6 +255,18 @@ pack_alarms(struct journal *self)
 
 /* ---- the record ---------------------------------------------------------------------------- */
 
+static void
+append_owners(struct journal *self, struct bytes *homes)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = journal_privacy_marks(self->catalog);
+    struct privacy_mark mark;
+
+    for (struct view rest = bytes_view(&marks); privacy_next(&rest, &mark);)
+        message_append(&(struct message){ .tag = FOLDER_OWNER,
+                           .folder_owner = { view_of(mark.path), view_of(mark.owner) } },
+            homes);
+}
+
 static struct bytes
 pack_homes(struct journal *self)
 {
@@ -253,6 +278,7 @@ pack_homes(struct journal *self)
                 .folder_home = folder_records_home(self, self->conf->folders[i].target) },
             &homes);
     bytes_add(&homes, folder_records_unwatched(self));
+    append_owners(self, &homes);
     return homes;
 }
 

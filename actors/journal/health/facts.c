@@ -20,6 +20,7 @@
 #include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "conf/text/secrets.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -126,6 +127,9 @@ collect_files(struct journal *self, struct collection *all)
     facts->folder_count = folders_facts(self, all->folders);
     facts->unwatched_alarm = folders_find_unwatched_alarm(self, all->unwatched_uri);
     facts->unwatched_copies = all->unwatched_copies = folders_list_unwatched(self);
+    if (self->health->privacy_marks.length > 0 && self->conf->secrets.length > 0 &&
+        secrets_have_readers(self->conf))
+        facts->secrets = self->conf->secrets.at;
     snapshots_add_facts(self, facts);
 }
 

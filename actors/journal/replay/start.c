@@ -3,6 +3,7 @@
  * and read the log.
  */
 
+#include "actors/journal/health/health.h"
 #include "actors/journal/replay/replay_internal.h"
 
 #include "actors/journal/alarm/alarm.h"
@@ -195,6 +196,7 @@ open_rows(struct journal *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     folder_alarms_load(self);
+    folder_owners_follow_conf(self);
     return journal_expect_scan(self->catalog, scan, report);
 }
 

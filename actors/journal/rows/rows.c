@@ -20,6 +20,7 @@
 #include "actors/catalog/files.h"
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/health/health.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/unverified.h"
 #include "actors/policy/rules.h"
@@ -223,6 +224,7 @@ note_dated(struct journal *self, const struct op *op)
     findings_follow(self, op);
     unverified_follow(self, op);
     folder_alarms_follow(self, op);
+    folder_owners_follow_op(self, op);
     if (op->kind != RELEASE || op->leader_row.is_from_leader)
         self->newest_seq =
             MAX(self->newest_seq, op->leader_row.is_from_leader ? op->leader_row.seq : op->seq);

@@ -1,6 +1,7 @@
 /* config - reads and changes single settings of ov.conf. */
 
 #include "cli/commands/config/config.h"
+#include "base/cleanup.h"
 #include "base/health/assess.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
@@ -12,6 +13,7 @@
 #include "conf/changes.h"
 #include "conf/text/edit.h"
 #include "conf/text/guess.h"
+#include "conf/text/secrets.h"
 
 #include <stdlib.h>
 
@@ -161,10 +163,15 @@ run_config_get(struct call *call)
         return EXIT_USAGE;
     key = full_key(conf, call->arguments[0]);
     conf_list_settings(conf, &settings);
-    value = edit_get(conf->text, key);
+    AUTO_FREE char *text = secrets_inline(conf->file, conf->text);
+
+    value = edit_get(text, key);
     if (!value)
         value = default_of(&settings, key);
-    if (value)
+    if (value && strstr(value, "$" SECRETS_VARIABLE))
+        code =
+            call_failed("%s has a secret that only root can read. Run the command with sudo", key);
+    else if (value)
         print_value(value);
     else
         code = refuse_unset(call->arguments[0], conf->file, find_similar(&settings, key));
@@ -244,3 +251,25 @@ const struct poptOption config_set_options[] = {
         "confirm that newly excluded files are removed from a folder's copy", NULL },
     POPT_TABLEEND,
 };
+
+enum exit_code
+run_config_hide_secrets(struct call *call)
+{
+    struct revision revision;
+    struct report report;
+
+    (void) call;
+    if (!revision_begin(&revision))
+        return revision_end(&revision);
+    AUTO_FREE char *keys = view_dup(bytes_view(&revision.conf->secrets));
+
+    if (secrets_hide(&revision.text, revision.conf, "", &report) != DONE)
+        revision.code = call_failed("%s", report.text);
+    else if (!*keys)
+        text_line(stdout, "%s has no secrets.", revision.conf->file);
+    else if (revision_apply(&revision))
+        text_line(stdout,
+            "Moved to %s" SECRETS_SUFFIX ": %s. If somebody may have read them, replace them.",
+            revision.conf->file, keys);
+    return revision_end(&revision);
+}

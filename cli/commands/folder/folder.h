@@ -6,6 +6,7 @@
  *
  *     folder.c         folder list, watch and accept; the wait for the watchers
  *     setup.c          folder add, folder remove
+ *     owner.c          whom a folder's private copy belongs to
  *     space.c          what a folder needs of the primary's disk
  *     new_excludes.c   asks for --yes before new excludes remove files from a copy
  *     start.c          starts the watcher of a restored folder
@@ -45,6 +46,13 @@ bool watch_stat_top(const char *directory, struct stat *);
 /* Check the primary's space for the files that a checked revision adds to the folders of `old`. */
 struct revision;
 enum exit_code watch_check_new_folders(const struct revision *, const struct conf *old);
+
+/* owner.c */
+char *folder_find_owner(const char *directory); /* her name; or NULL. The caller frees it */
+/* Refuse a new folder if its watcher could not reach the copy, or if that was another user's. */
+enum exit_code folder_check_privacy(const struct conf *, const char *uri, const char *owner,
+    bool is_shared, bool is_confirmed);
+bool folder_has_other_owner(const struct conf *, const struct conf_folder *, const char *owner);
 
 /*
  * new_excludes.c: like revision_apply(), but needs --yes if new excludes take files out of a copy.

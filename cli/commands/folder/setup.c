@@ -42,7 +42,8 @@
 
 #define KEY_FOLDERS KEY_KNARR ".folders"
 
-static int is_external, wants_copy, wants_no_copy, wants_alarm, wants_no_alarm; /* the options */
+static int is_external, wants_copy, wants_no_copy, wants_alarm, wants_no_alarm,
+    wants_shared; /* the options */
 
 const struct poptOption folder_add_options[] = {
     INCLUDE_OPTIONS(exclude_options),
@@ -54,6 +55,8 @@ const struct poptOption folder_add_options[] = {
         "raise no alarm for a large loss, because programs rewrite these files all the time",
         NULL },
     { "alarm", 0, POPT_ARG_NONE, &wants_alarm, 0, "raise alarms again", NULL },
+    { "shared", 0, POPT_ARG_NONE, &wants_shared, 0,
+        "let every client read the copy and its versions, and not only the folder's owner", NULL },
     { "external", 0, POPT_ARG_NONE, &is_external, 0,
         "don't let the server read the folder; you run 'knarr folder watch' yourself", NULL },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
@@ -264,6 +267,7 @@ watch_check_new_folders(const struct revision *revision, const struct conf *old)
 
 struct new_folder {
     char *directory, *uri;
+    char *owner;                      /* of the directory; NULL if that is missing */
     const struct conf_folder *before; /* if it is watched already, maybe in another directory */
     uid_t user;                       /* of the watcher */
     bool has_unit, has_copy;
@@ -382,6 +386,10 @@ settings_of(const struct new_folder *folder)
         json_object_del(settings, "exclude");
     if (is_external || folder->has_unit)
         json_object_set_new(settings, "external", json_true());
+    if (wants_shared)
+        json_object_set_new(settings, "shared", json_true());
+    else if (folder->owner)
+        json_object_set_new(settings, "owner", json_string(folder->owner));
     if (!folder->has_copy)
         json_object_set_new(settings, "copy", json_false());
     if (wants_no_alarm)
@@ -477,6 +485,23 @@ set_choices(struct revision *revision, const struct conf *old, const struct conf
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].alarm", before - old->folders);
     if (before->has_alarm ? wants_no_alarm : wants_alarm)
         revision_edit(revision, key, wants_alarm ? NULL : "false");
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].shared", before - old->folders);
+    if (wants_shared)
+        revision_edit(revision, key, "true");
+}
+
+/* After a move or a reinstallation, the directory may have another owner. Returns true in that case. */
+static bool
+follow_owner(struct revision *revision, const struct conf *old, const struct conf_folder *before,
+    const char *owner)
+{
+    char key[sizeof KEY_FOLDERS + 32];
+
+    if (!folder_has_other_owner(old, before, owner))
+        return false;
+    snprintf(key, sizeof key, KEY_FOLDERS "[%td].owner", before - old->folders);
+    revision_set(revision, key, json_string(owner));
+    return true;
 }
 
 static void
@@ -500,6 +525,8 @@ print_choice(const struct conf *conf, const char *directory)
     if (wants_copy || wants_no_copy)
         text_advice(stdout, "%s %s its second copy. To wait for that: " CMD "knarr wait" CMD_END,
             directory, wants_copy ? "gets" : "gives up");
+    if (wants_shared)
+        text_line(stdout, "Every client of the server can now read the copy of %s.", directory);
     print_alarm_choice(directory);
 }
 
@@ -516,7 +543,7 @@ change_folder(struct revision *revision, const struct conf *old, const struct co
 
     if (strcmp(folder->uri, before->uri) != 0 || (is_external && !before->is_external))
         revision->code = call_failed(
-            "%s is watched already, as %s. Only its excludes, second copy and alarm can "
+            "%s is watched already, as %s. Only its excludes, second copy, alarm and sharing can "
             "change; for anything else, first run " CMD "knarr folder remove" CMD_END,
             before->path, before->uri);
     is_external |= before->is_external && !unit_is_available(old);
@@ -580,7 +607,8 @@ static void
 add_again(struct revision *revision, const struct conf *old, const struct conf_folder *before,
     struct new_folder *folder)
 {
-    const bool only_chooses = (wants_copy || wants_no_copy || wants_alarm || wants_no_alarm) &&
+    const bool only_chooses =
+        (wants_copy || wants_no_copy || wants_alarm || wants_no_alarm || wants_shared) &&
         !exclude_options_are_given();
     const bool has_unit =
         before->is_external && !is_external && unit_is_available(old) && !only_chooses;
@@ -588,7 +616,9 @@ add_again(struct revision *revision, const struct conf *old, const struct conf_f
 
     if (only_chooses || exclude_options_are_given())
         change_folder(revision, old, before, folder);
-    else if (!has_unit)
+    else if (follow_owner(revision, old, before, folder->owner) && revision_apply(revision))
+        text_line(stdout, "The copy of %s is now private to %s.", before->path, folder->owner);
+    else if (!has_unit && revision->code == EXIT_DONE)
         revision->code = call_failed("%s is watched already, as %s. To change its excludes, give "
                                      "the whole new list with --exclude or --exclude-from",
             before->path, before->uri);
@@ -606,7 +636,10 @@ add_again(struct revision *revision, const struct conf *old, const struct conf_f
 static void
 add_new(struct revision *revision, const struct conf *old, struct new_folder *folder)
 {
-    revision->code = examine(revision, folder);
+    revision->code =
+        folder_check_privacy(old, folder->uri, folder->owner, wants_shared, options.yes);
+    if (revision->code == EXIT_DONE)
+        revision->code = examine(revision, folder);
     revision_set(revision, KEY_FOLDERS "[]", settings_of(folder));
     if (!watch_apply(revision, old, NULL))
         return;
@@ -652,6 +685,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
         return;
     snprintf(key, sizeof key, KEY_FOLDERS "[%td].path", before - old->folders);
     revision_set(revision, key, json_string(directory));
+    follow_owner(revision, old, before, folder->owner);
     set_choices(revision, old, before, folder->has_copy);
     if (!revision_apply(revision))
         return;
@@ -702,6 +736,7 @@ run_folder_add(struct call *call)
     }
     name = uri_escape(view_of(local_name(folder.directory)), ESCAPE_TO_WRITE);
     resolve_links(&folder.directory);
+    folder.owner = folder_find_owner(folder.directory);
     if (revision_begin(&revision)) {
         struct conf *old = conf_hold(revision.conf);
         const struct conf_folder *configured = watch_find_configured(old, folder.directory);
@@ -729,6 +764,7 @@ run_folder_add(struct call *call)
     free(name);
     free(folder.directory);
     free(folder.uri);
+    free(folder.owner);
     return revision_end(&revision);
 }
 

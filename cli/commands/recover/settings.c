@@ -24,6 +24,7 @@
 #include "conf/invitation.h"
 #include "conf/named_files.h"
 #include "conf/text/edit.h"
+#include "conf/text/secrets.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -687,12 +688,29 @@ save_text(struct recovery *self, const char *text)
         self->is_service ? OWNER_UNCHANGED : self->owner);
 }
 
+/* A failure must not stop the recovery. The status then names the secrets. */
+static void
+hide_secrets(const struct recovery *self, char **text)
+{
+    char *hidden = memory_print("%s", *text);
+    struct report ignored;
+
+    if (secrets_hide(&hidden, self->conf, "", &ignored) != DONE) {
+        free(hidden);
+        return;
+    }
+    free(*text);
+    *text = hidden;
+}
+
 enum outcome
 settings_save(struct recovery *self)
 {
     char *text = memory_print("%s%s", self->text, strchr(self->text, '\0')[-1] == '\n' ? "" : "\n");
     enum outcome outcome = DONE;
 
+    if (self->is_service && (self->replaces_worker || !self->keeps_file))
+        hide_secrets(self, &text);
     if (self->replaces_worker)
         outcome = conf_replace(self->file, text, &self->report);
     else if (!self->keeps_file)

@@ -33,7 +33,7 @@ settings_load_quickly(struct call *call, struct view bucket)
 {
     char account[] = GATEWAY_ACCOUNT, *uri = memory_print(SETTINGS_URI, VIEW(bucket));
     struct request own = { call->service->gateway, "GET",
-        .identity = { account, account, ROLE_ROOT } };
+        .identity = { .account = account, .user = account, .role = ROLE_ROOT } };
     struct opened_file file;
 
     if (cache_open(&own, uri, &file) && file.content)

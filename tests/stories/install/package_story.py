@@ -240,7 +240,7 @@ def test_the_watcher_of_roots_folder_may_only_read(machine, shell):
                for unit in ("knarr-folder@srv-all", "knarr-worker@a")]
     assert filters[0] == filters[1] and "read" in filters[0]
     machine.shell("echo b >>/srv/all/ann/a")
-    until(lambda: run_ok(shell, "knarr cat all/ann/a").split() == ["a", "b"], "the change arrives")
+    until(lambda: run_ok(shell, "sudo knarr cat all/ann/a").split() == ["a", "b"], "the change arrives")
     run_ok(shell, "knarr wait && knarr status --check")
 
 
@@ -256,17 +256,34 @@ def test_the_recipe_for_etc_keeps_members_keys_and_thieves_out(machine, shell):
 
     shell.compare(beginning)
     run_ok(shell, "sudo knarr folder add /etc && knarr wait")
-    assert readers_of("resources/etc/shadow") == {"socket", "primary", "no key", "key", "thief"}
+    assert readers_of("resources/etc/shadow") == {"thief"}
     run_ok(shell, "sudo knarr access add ann >ann.key")
-    until(lambda: readers_of("resources/etc/shadow") == {"socket", "primary", "key", "thief"}, "HTTP asks for a key")
+    until(lambda: "UNAUTHENTICATED" in machine.shell("curl -s http://127.0.0.1:1933/api/v1/system/status"), "HTTP asks for a key")
+    assert readers_of("resources/etc/shadow") == {"thief"}
     run_ok(shell, "sudo knarr folder remove /etc")  # its copy stays
 
     shell.compare(next(recipe for recipe in recipes if recipe.startswith("Protect /etc")).split("A deleted directory")[0])
-    until(lambda: readers_of("resources/etc/shadow") == {"key"}, "the key reads what is not below user/root")
+    until(lambda: readers_of("resources/etc/shadow") == set(), "the backup is encrypted")
     has(run_ok(shell, "sudo knarr cat /etc/shadow"), "daemon:*:")
-    assert readers_of("user/root/etc/shadow") == set()
-    for secret in "/etc/knarr/root/master.key", "/etc/openviking/ov.conf":
+    for secret in "/etc/knarr/root/master.key", "/etc/openviking/ov.conf", "/etc/openviking/ov.conf.secrets":
         has(shell.run("sudo knarr cat " + secret)[1], "NOT_FOUND")
+
+
+def test_two_users_each_protect_a_folder_and_read_only_their_own(machine, shell):
+    def reads(user, command):
+        return machine.run("sh", "-c", command, user=user).stdout
+
+    shell.compare(beginning)
+    machine.shell("usermod -aG knarr bob")
+    for user in "ann", "bob":
+        reads(user, f"mkdir ~{user}/of-{user} && echo diary of {user} >~{user}/of-{user}/secret")
+        run_ok(shell, f"sudo knarr folder add ~{user}/of-{user}")
+    run_ok(shell, "knarr wait && knarr status --check")
+    for user in "ann", "bob":
+        for way in "knarr cat of-{0}/secret", "curl -s http://127.0.0.1:1933/webdav/resources/of-{0}/secret":
+            assert "".join(reads(user, way.format(owner)) for owner in ("ann", "bob")).count("diary of") == 1
+            has(reads(user, way.format(user)), "diary of " + user)
+        assert reads(user, "grep -rsl -e 'diary of' -e of-ann/secret /var/lib/knarr /mnt/usb") == ""
 
 
 def test_a_refusal_names_a_containers_user_by_its_number(shell):

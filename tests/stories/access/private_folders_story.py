@@ -1,0 +1,246 @@
+"""A watched folder is private: two users share a machine and its server, and only one of them owns the folder."""
+
+import json
+import os
+import shutil
+import subprocess
+
+import msgpack
+import pytest
+import zmq
+
+from services import free_ports
+from support import backup, content_of, has, health, needs_root, until
+from support.gateway import addresses, ask, await_gateway, dav, download, user_key
+from support.site import REVISION
+from support.trees import make
+from support.versions import now
+
+SERVER, ANN, BOB = 1934, 1501, 1502
+URI = "viking://resources/docs"
+PATH = "/default/resources/docs"
+SECRET = b"dear diary"
+FILES = {"letters/lover.txt": SECRET, "gone/lover.txt": SECRET + b", again"}
+CURL = "import sys, urllib.request as r, urllib.error as e\ntry: print(r.urlopen(sys.argv[1]).read())\nexcept e.HTTPError as x: print(x.code)"
+
+
+def run(site, user, *words):
+    return site.run(*words, user=user, group=user, extra_groups=[SERVER], cwd="/")
+
+
+def said(done):
+    return (done.stdout + done.stderr).decode(errors="replace")
+
+
+def start(site, server=None, **settings):
+    """As the package does: the socket is open to the server's group."""
+    needs_root()
+    os.chown(site.directory, SERVER, SERVER)
+    site.as_user = {"user": SERVER, "group": SERVER, "extra_groups": [], "umask": 0o007}
+    site.configure([backup("a", site.path("a"), keep_days=30)], knarr={"http": True, **settings}, server={"port": 0, **(server or {})})
+    site.start()
+    await_gateway(site)
+
+
+def make_folder(site, name="ann/docs", user=ANN):
+    needs_root()
+    make(site, FILES, name)
+    subprocess.run(["chown", "-R", f"{user}:{user}", site.path(name.split("/")[0])], check=True)
+    os.chmod(site.path(name.split("/")[0]), 0o700)
+    return site.path(name)
+
+
+def watch(site, folder, user=ANN):
+    environment = {**site.environment(), "HOME": os.path.dirname(folder)}
+    watcher = subprocess.Popen([os.path.join(site.programs, "knarr"), "folder", "watch", folder], env=environment, cwd="/",
+                               stderr=site.log, user=user, group=SERVER, extra_groups=[user])
+    site.clients.append(watcher)
+    return watcher
+
+
+def household(site, **more):
+    start(site, **more)
+    folder = make_folder(site)
+    site.knarr("folder", "add", folder, "--external")
+    watcher = watch(site, folder)
+    until(lambda: site.run("stat", URI + "/letters/lover.txt").returncode == 0, "the copy")
+    site.write("open.txt", "a diary for all")
+    site.in_sync()
+    return folder, watcher
+
+
+def expect_private(site, uri=URI):
+    assert run(site, ANN, "cat", uri + "/letters/lover.txt").stdout == SECRET
+    has(said(run(site, BOB, "cat", uri + "/letters/lover.txt")), "private")
+
+
+def request(site, user, *messages):
+    """Send messages of the protocol as this user, and return the answers as text."""
+    packed = [msgpack.packb(message).hex() for message in messages]
+    script = ("import sys, zmq\nd = zmq.Context().socket(zmq.DEALER); d.connect(sys.argv[1])\n"
+              "for m in sys.argv[2:]: d.send(bytes.fromhex(m)); print(d.recv_multipart())")
+    return subprocess.run(["/usr/bin/python3", "-c", script, site.endpoint(), *packed], user=user, group=SERVER, extra_groups=[],
+                          capture_output=True, text=True, timeout=30, check=True).stdout
+
+
+def version_of(site, path):
+    with zmq.Context() as context, context.socket(zmq.DEALER) as dealer:
+        dealer.connect(site.endpoint())
+        for message in ["GREET", 1, "story", "", ""], ["LIST_PAST", 1, path, "", "", 0, 1, 0, 0, b""]:
+            dealer.send(msgpack.packb(message))
+            frames = dealer.recv_multipart()
+    unpacker = msgpack.Unpacker()
+    unpacker.feed(frames[-1])
+    return next(message[8] for message in unpacker if message[0] == "PAST_ENTRY")
+
+
+def test_no_command_shows_another_member_a_name_or_a_byte(site):
+    folder, _ = household(site)
+    before = now()
+    shutil.rmtree(folder + "/gone")
+    site.in_sync()
+    expect_private(site)
+    file, target = URI + "/letters/lover.txt", site.path("bob")
+    os.mkdir(target)
+    os.chown(target, BOB, BOB)
+    for words in [("cat", file), ("cat", URI + "/nothing"), ("stat", file), ("ls", URI), ("ls", "-r", "viking://resources"),
+                  ("versions", file), ("cat", file, "--at", before), ("ls", URI, "--at", before),
+                  ("ls", URI, "--deleted"), ("get", "-r", "viking://resources", target + "/now"), ("grep", "diary", "-u", URI),
+                  ("get", "-r", "viking://resources", target + "/then", "--at", before), ("cp", file, "mine.txt"),
+                  ("cp", "-r", URI, "mine"), ("mv", URI, "mine"), ("rm", "-r", URI), ("status", file), ("changes", URI)]:
+        done = run(site, BOB, *words)
+        assert done.returncode == 1, words
+        has(said(done), "private")
+        assert "dear" not in said(done)
+        assert "lover" not in said(done) or "lover" in str(words), words
+    for words, shown in [(("ls", "viking://resources"), "docs"), (("stat", URI), "docs"), (("grep", "diary", "-u", "viking://resources"), "open.txt"),
+                         (("glob", "**/*.txt"), "open.txt"), (("changes", "viking://resources"), "open.txt"),
+                         (("status", "viking://resources"), "open.txt"), (("ls", "--deleted", "viking://resources"), "")]:
+        done = run(site, BOB, *words)
+        assert done.returncode == 0 and "lover" not in said(done) and "gone" not in said(done), (words, said(done))
+        has(said(done), shown)
+    assert subprocess.run(["grep", "-rsl", "-e", "dear", "-e", "lover", site.directory], user=BOB, group=SERVER, extra_groups=[],
+                          capture_output=True).stdout.split() in ([], [site.path("log").encode()])
+
+
+def test_no_message_gets_around_the_mark(site):
+    household(site)
+    greet, watcher = ["GREET", 1, "story", "", "default"], ["GREET", 1, "story", "", "", 1, 0, 0, REVISION]
+    row = version_of(site, PATH + "/letters/lover.txt")
+    assert "dear" in request(site, ANN, greet, ["READ_PAST", 1, PATH + "/letters/lover.txt", "", row, 0, 100])
+    for messages in [(greet, ["READ_PAST", 1, "/default/resources/open.txt", "", row, 0, 100]),
+                     (greet, ["LIST", 1, "viking://resources", ">docs/letters", 0, 0, 1]),
+                     (greet, ["STATUS", 1, "viking://resources", PATH + "/l", 1]),
+                     (greet, ["LIST_CATALOG", 1, ""]),
+                     (greet, ["READ_COPY", 1, "/default/_system/users.json", "primary", 0, 100, 0]),
+                     (greet, ["READ_COPY", 1, PATH + "/letters/lover.txt", "a", 0, 100, 0]),
+                     (greet, ["LIST_COPY", 1, PATH, "a", "", 100]),
+                     ([*greet, 0, 0, 0, 0, 0, 0, 1, 4], ["READ", 1, URI + "/letters/lover.txt", 0, 100, 0, 0, 0, 0]),
+                     (watcher, ["DELETE", 1, URI + "/letters", 1, 0, 0, 0])]:
+        answers = request(site, BOB, *messages)
+        assert "permission_denied" in answers and "dear" not in answers, messages
+    assert "dear" not in request(site, BOB, greet, ["GREP", 1, "viking://resources", "diary", 0, "0 0 0 docs/letters/lover.txt", 0, 0])
+
+
+def test_the_status_and_the_page_name_a_private_file_only_to_its_owner(site):
+    folder, _ = household(site)
+    os.chmod(folder + "/letters/lover.txt", 0)
+    with open(folder + "/letters/lover.txt", "ab") as file:
+        file.write(b"!")
+    health.poll(site, lambda: "lover" in said(run(site, ANN, "status")), "the owner sees the unreadable file")
+    for words in [("status",), ("status", "--check", "--json"), ("folder", "list"), ("wait", "--timeout", "5")]:
+        assert "lover" not in said(run(site, BOB, *words)), words
+    assert run(site, BOB, "status", "--check").returncode == 1
+
+    def get(user, path):
+        return subprocess.run(["/usr/bin/python3", "-c", CURL, site.url + path], user=user, group=SERVER, extra_groups=[],
+                              capture_output=True, text=True, check=True).stdout
+
+    os.chmod(site.endpoint().removeprefix("ipc://"), 0o777)  # these users have no account, so HTTP cannot look up their groups
+    until(lambda: "lover" in get(ANN, "/api/v1/observer/backups"), "the page of the owner")
+    assert "lover" not in get(BOB, "/api/v1/observer/backups") + get(BOB, "/api/v1/observer/system") + get(BOB, "/metrics")
+    for path in "/api/v1/content/download?uri=" + URI + "/gone/lover.txt", "/webdav/resources/docs/gone/lover.txt":
+        has(get(ANN, path), "dear")
+        assert get(BOB, path) == "403\n"
+
+
+def test_http_keys_reach_a_folder_by_their_users_name_or_as_administrators(site):
+    start(site, server={"root_api_key": "a root key"},
+          folders=[{"path": make_folder(site), "uri": URI, "external": True, "owner": "ann"}])
+    watch(site, site.path("ann/docs"), user=0)
+    until(lambda: site.run("stat", URI + "/letters/lover.txt").returncode == 0, "the copy")
+    site.in_sync()
+    file = URI + "/letters/lover.txt"
+    for user, options, status in [("ann", ["--read-only"], 200), ("carl", ["--admin"], 200), ("bob", [], 403), ("prometheus", ["--read-only"], 403)]:
+        key = {"X-API-Key": user_key(site, user, *options)}
+        answers = [download(site, file, **key), download(site, file, **key), dav(site, "GET", "docs/letters/lover.txt", **key),
+                   ask(site, "GET", "/api/v1/fs/ls", query={"uri": URI}, headers=key),
+                   ask(site, "GET", "/api/v1/fs/versions", query={"uri": file}, headers=key),
+                   ask(site, "POST", "/api/v1/pack/export", {"uri": "viking://resources"}, headers=key)]
+        if not options or "--admin" in options:
+            link = ask(site, "POST", "/api/v1/fs/share", {"uri": file}, headers=key).result()["url"]
+            answers += [ask(site, "GET", "/" + link), ask(site, "POST", "/api/v1/fs/cp", {"from_uri": file, "to_uri": "viking://resources/" + user}, headers=key)]
+        assert [answer.status for answer in answers] == [status] * len(answers), user
+        assert dav(site, "PROPFIND", "docs", Depth="1", **key).status == (207 if status == 200 else 403)
+    has(site.refused("share", file), "private", "--shared")
+
+
+def test_the_mark_outlives_the_folder_a_rename_and_a_fire(site):
+    folder, watcher = household(site)
+    watcher.kill()
+    site.knarr("folder", "remove", folder)
+    expect_private(site)
+    has(site.refused("folder", "add", make_folder(site, "bob/docs", BOB), "--external"), "private to 1501")
+    site.knarr("mv", URI, "old")
+    expect_private(site, "viking://resources/old")
+    site.in_sync()
+    site.stop()
+    shutil.rmtree(site.path("data"))
+    assert site.run("recover", **site.as_user).returncode == 0
+    site.start()
+    expect_private(site, "viking://resources/old")
+    has(said(run(site, BOB, "versions", URI + "/letters/lover.txt")), "private")
+
+
+def test_a_folder_without_the_setting_belongs_to_its_directorys_owner_until_it_is_shared(site):
+    folder = make_folder(site)
+    start(site)
+    site.write("docs/older.txt", "from before")
+    site.knarr("config", "set", "knarr.folders", json.dumps([{"path": folder, "uri": URI, "external": True}]))
+    revision = ["GREET", 1, "story", "", "", 1, 0, 0, REVISION]
+    has(request(site, BOB, revision, ["FOLDER_REPORT", 1, URI, 7, 0, "", "", 0, "", 0, 0, 0, 0, 0, 0, 0, ""]), "permission_denied")
+    watch(site, folder)
+    until(lambda: site.run("stat", URI + "/letters/lover.txt").returncode == 0, "the copy")
+    expect_private(site)
+    site.knarr("folder", "add", folder, "--shared")
+    assert run(site, BOB, "cat", URI + "/letters/lover.txt").stdout == SECRET
+
+
+def test_plain_tcp_takes_only_a_shared_folder(site):
+    site.configure(knarr={"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0]})
+    site.start()
+    make(site, FILES, "docs")
+    has(site.refused("folder", "add", site.path("docs")), "--shared")
+    site.knarr("folder", "add", site.path("docs"), "--shared")
+    site.in_sync()
+    assert site.run("cat", URI + "/letters/lover.txt").stdout == SECRET
+
+
+@pytest.mark.parametrize("is_by_hand", [False, True])
+def test_the_group_cannot_read_a_secret_that_would_open_the_folder(site, is_by_hand):
+    household(site, server={"root_api_key": "a root key"} if is_by_hand else None)
+    if is_by_hand:
+        has(health.expect(site, "secrets_readable", "", "server.root_api_key"), "knarr config hide-secrets")
+        site.knarr("config", "hide-secrets")
+    known = len(addresses(site))
+    key = user_key(site, "carl", "--admin")
+    root_key = site.knarr("config", "get", "server.root_api_key").strip()
+    assert len(root_key) > 8 and root_key.encode() not in content_of(site.conf)
+    assert "secrets_readable" not in health.codes(site)
+    until(lambda: is_by_hand or len(addresses(site)) > known, "the gateway asks for keys")
+    assert download(await_gateway(site), URI + "/letters/lover.txt", **{"X-API-Key": key}).body == SECRET
+    for words in ("config", "get", "server.root_api_key"), ("access", "add", "mine", "--admin"):
+        done = run(site, BOB, *words)
+        assert done.returncode == 1 and root_key not in said(done)
+        has(said(done), "sudo")
+    assert said(run(site, BOB, "cat", "open.txt")) == "a diary for all"
