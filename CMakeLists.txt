@@ -76,7 +76,7 @@ function(layer name)
   target_link_libraries(knarr_${name} PUBLIC ${ARGN})
 endfunction()
 
-layer(base PkgConfig::XXHASH PkgConfig::CRYPTO PkgConfig::EXPAT)
+layer(base PkgConfig::XXHASH PkgConfig::CRYPTO PkgConfig::EXPAT PkgConfig::INIH PkgConfig::URIPARSER)
 layer(conf knarr_base PkgConfig::JANSSON PkgConfig::CZMQ PkgConfig::ZMQ)
 layer(transport knarr_base PkgConfig::ZMQ ${MSGPACK_LIBRARY})
 layer(backends knarr_base PkgConfig::CURL PkgConfig::JANSSON)

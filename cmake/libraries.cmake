@@ -51,6 +51,8 @@ library(JANSSON    "Jansson 2.13 or later"         jansson>=2.13         libjans
 library(CRYPTO     "OpenSSL 3.0 or later"          libcrypto>=3.0        libssl-dev)
 library(CURL       "libcurl 7.80 or later"         libcurl>=7.80         libcurl4-openssl-dev)
 library(EXPAT      "Expat"                         expat                 libexpat1-dev)
+library(INIH       "inih"                          inih                  libinih-dev)
+library(URIPARSER  "uriparser 0.9 or later"        liburiparser>=0.9     liburiparser-dev)
 library(XXHASH     "xxHash 0.8 or later"           libxxhash>=0.8        libxxhash-dev)
 library(PCRE2      "PCRE2"                         libpcre2-8            libpcre2-dev)
 library(SQLITE     "SQLite 3.37 or later"          sqlite3>=3.37         libsqlite3-dev)

@@ -8,7 +8,7 @@
 # packages are neither started nor left enabled.
 
 packages_libraries="
-    libc6-dev libzmq3-dev libczmq-dev libmsgpack-dev libjansson-dev
+    libc6-dev libzmq3-dev libczmq-dev libmsgpack-dev libjansson-dev libinih-dev liburiparser-dev
     libxxhash-dev libpcre2-dev libsqlite3-dev libpopt-dev libssl-dev libcurl4-openssl-dev
     libexpat1-dev uthash-dev libmicrohttpd-dev libzip-dev zlib1g-dev libargon2-dev libseccomp-dev
 "

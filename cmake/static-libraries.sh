@@ -1,7 +1,8 @@
 #!/bin/sh
-# cmake/static-libraries.sh DIRECTORY - builds five libraries from Debian's sources (about ten minutes).
+# cmake/static-libraries.sh DIRECTORY - builds six libraries from Debian's sources (about ten minutes).
 #
 # Debian's own builds need Kerberos, NSS or p11-kit, which have no static form.  knarr uses none of these.
+# uriparser comes only as a shared library.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 . "$root/cmake/tools.sh"
@@ -10,7 +11,7 @@ prefix=$(cd "$1" && pwd)
 [ ! -f "$prefix/complete" ] || exit 0
 toolchain_prepare
 cd "$prefix/sources"
-packages_unpack zeromq3 czmq curl libzip gnutls28
+packages_unpack zeromq3 czmq curl libzip uriparser gnutls28
 export PKG_CONFIG_PATH="$prefix/lib/pkgconfig" CXXFLAGS="-O2 -fPIC -fstack-protector-strong -D_FORTIFY_SOURCE=2"
 export CFLAGS="$CXXFLAGS -std=gnu17" # Debian 12's GnuTLS does not compile as C23, which is GCC 16's default
 export CMAKE_POLICY_VERSION_MINIMUM=3.5 # without this, CMake 4 refuses libzmq and czmq
@@ -28,6 +29,7 @@ build zeromq3-*/ -DBUILD_SHARED=OFF -DBUILD_TESTS=OFF -DWITH_DOCS=OFF -DENABLE_C
 build czmq-*/ -DCZMQ_BUILD_SHARED=OFF -DCMAKE_C_STANDARD_LIBRARIES="-lsodium -lstdc++ -lm" \
     $(printf -- '-DCZMQ_WITH_%s=OFF ' UUID SYSTEMD LZ4 LIBCURL NSS LIBMICROHTTPD)
 build libzip-*/ $(printf -- '-DENABLE_%s=OFF ' GNUTLS MBEDTLS OPENSSL BZIP2 LZMA ZSTD) $(printf -- '-DBUILD_%s=OFF ' TOOLS REGRESS EXAMPLES DOC)
+build uriparser-*/ $(printf -- '-DURIPARSER_BUILD_%s=OFF ' DOCS TESTS TOOLS WCHAR_T)
 build curl-*/ -DHTTP_ONLY=ON -DBUILD_CURL_EXE=OFF -DCURL_USE_OPENSSL=ON -DCURL_CA_BUNDLE=none -DCURL_CA_PATH=/etc/ssl/certs \
     -DCURL_CA_FALLBACK=ON \
     $(printf -- '-D%s=OFF ' CURL_USE_LIBPSL CURL_USE_LIBSSH2 USE_LIBIDN2 USE_NGHTTP2 CURL_ZLIB CURL_BROTLI CURL_ZSTD)

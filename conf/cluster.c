@@ -208,9 +208,9 @@ has_credentials(const struct bucket *bucket)
 {
     struct credentials found;
 
-    if (!bucket->keys_file)
+    if (!bucket->keys_profile)
         return bucket->access_key && !secret_is_unset(bucket->secret_key);
-    if (!credentials_read(bucket->keys_file, bucket->keys_profile, &found))
+    if (credentials_read(bucket, &found, &(struct report){}) != DONE || !found.access_key)
         return false;
     credentials_forget(&found);
     return true;

@@ -100,6 +100,7 @@ struct backend {
     bool is_identity_sought;    /* a job searches for credentials now */
     uint64_t identity_next_ms;  /* earliest time of the next search */
     struct report role_failure; /* why the container's role gave no keys */
+    struct report file_failure; /* why the files of the AWS tools gave none; or no text */
     struct job renewal;
 
     /* s3_request.c */

@@ -41,6 +41,7 @@ bucket_free(struct bucket **freed)
     secret_free(bucket->secret_key);
     secret_free(bucket->session_token);
     free(bucket->keys_file);
+    free(bucket->config_file);
     free(bucket->keys_profile);
     free(bucket->ca_file);
     free(bucket->escaped);
@@ -74,8 +75,8 @@ bucket_equal(const struct bucket *a, const struct bucket *b)
         a->is_path_style == b->is_path_style;
     const bool has_same_keys = is_same(a->access_key, b->access_key) &&
         is_same(a->secret_key, b->secret_key) && is_same(a->session_token, b->session_token) &&
-        is_same(a->keys_file, b->keys_file) && is_same(a->keys_profile, b->keys_profile) &&
-        is_same(a->ca_file, b->ca_file);
+        is_same(a->keys_file, b->keys_file) && is_same(a->config_file, b->config_file) &&
+        is_same(a->keys_profile, b->keys_profile) && is_same(a->ca_file, b->ca_file);
     const bool has_same_layout = is_same(a->escaped, b->escaped) && a->marker == b->marker &&
         a->guesses_type == b->guesses_type && a->loses_metadata == b->loses_metadata &&
         is_same_list(a->headers, b->headers) && is_same(a->storage_class, b->storage_class);

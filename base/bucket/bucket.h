@@ -25,10 +25,10 @@ struct bucket {
     char *name, *region;
     char *server; /* "https://s3.example.com:9000" */
     char *prefix; /* without slashes at its ends; or "" */
-    /* NULL: from keys_file, or from the role of this container or machine */
+    /* NULL: from the files of the AWS tools, or from the role of this container or machine */
     char *access_key, *secret_key, *session_token;
-    char *keys_file, *keys_profile; /* a credentials file and its profile; or NULL */
-    char *ca_file;                  /* certificates of trusted authorities; or NULL */
+    char *keys_file, *config_file, *keys_profile; /* see credentials.h; or NULL */
+    char *ca_file;                                /* certificates of trusted authorities; or NULL */
     /* The characters to escape in a new place; see bucket_escaped(). */
     char *escaped;
     enum bucket_marker marker;

@@ -4,6 +4,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/host.h"
+#include "base/names/url.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -58,25 +59,20 @@ is_local_host(const char *host)
 
 /* Only a port and a path may follow the host: in http://127.0.0.1:80@evil, the host is evil. */
 static bool
-is_safe(const char *url)
+is_safe(const char *text)
 {
-    const char *begin, *end;
-    bool has_brackets, is_local;
+    struct url url;
+    bool is_local;
     char *host;
 
-    if (strncasecmp(url, "http://", strlen("http://")) != 0)
-        return strncasecmp(url, "https://", strlen("https://")) == 0;
-    begin = url + strlen("http://");
-    has_brackets = *begin == '[';
-    begin += has_brackets;
-    end = begin + strcspn(begin, has_brackets ? "]" : ":/?");
-    host = memory_copy(begin, (size_t) (end - begin));
+    if (strncasecmp(text, "http://", strlen("http://")) != 0)
+        return strncasecmp(text, "https://", strlen("https://")) == 0;
+    if (!url_parse(text, &url) || url.login.length > 0 || *url.rest == '#')
+        return false;
+    host = view_dup(url.host);
     is_local = is_local_host(host);
     free(host);
-    end += *end == ']';
-    if (*end == ':')
-        end += 1 + strspn(end + 1, "0123456789");
-    return is_local && (*end == '\0' || *end == '/' || *end == '?');
+    return is_local;
 }
 
 /* ---- the token ------------------------------------------------------------------------------ */

@@ -2,13 +2,22 @@
 #define BASE_BUCKET_CREDENTIALS_H
 
 /*
- * credentials - reads the keys for a bucket from a credentials file of the AWS tools:
+ * credentials - reads the keys for a bucket from the files of the AWS tools, as botocore does:
  *
- *     [default]
+ *     ~/.aws/credentials                  ~/.aws/config, if the first file has no keys
+ *
+ *     [NAME]                              [profile NAME], or [default]
  *     aws_access_key_id = ...
  *     aws_secret_access_key = ...
  *     aws_session_token = ...             only for temporary keys
+ *
+ * The syntax is that of Python's configparser. Names have any case, ':' may replace '=', and
+ * [DEFAULT] counts for every section. A value is the whole rest of its line, with any quotes or
+ * comment, and goes on in lines that are indented further.
  */
+
+#include "base/bucket/bucket.h"
+#include "base/outcome.h"
 
 #include <stdbool.h>
 
@@ -17,8 +26,11 @@ struct credentials {
     char *access_key, *secret_key, *session_token;
 };
 
-/* Read a profile. False, and all fields NULL, unless the profile has both keys. */
-bool credentials_read(const char *file, const char *profile, struct credentials *);
+/*
+ * Read the bucket's keys_profile from its keys_file or config_file. All fields are NULL if neither
+ * has keys, and after REFUSED: a file is not valid, or a profile other than "default" is in neither.
+ */
+enum outcome credentials_read(const struct bucket *, struct credentials *, struct report *);
 void credentials_forget(struct credentials *);
 void secret_free(char *); /* overwrites the memory first */
 

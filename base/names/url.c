@@ -4,37 +4,92 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <uriparser/Uri.h>
 
-/* Return true unless a colon is followed by something other than a port. */
-static bool
-may_be_host(const char *begin, const char *end)
+static struct view
+view_between(const char *first, const char *after_last)
 {
-    const char *colon = memchr(begin, ':', (size_t) (end - begin));
-
-    return !colon || *begin == '[' ||
-        (colon + 1 < end && colon + 1 + strspn(colon + 1, "0123456789") == end);
+    return (struct view){ first, (size_t) (after_last - first) };
 }
 
-/* Return the login with its '@', or an empty view at the host. */
-static struct view
-login_of(const char *url)
+/* Fill the parts from a URI with a scheme and a host. Returns false for any other. */
+static bool
+take_parts(const UriUriA *uri, struct url *url)
 {
-    const char *scheme_end = strstr(url, "://"), *begin = scheme_end ? scheme_end + 3 : url;
-    const char *end = strchrnul(begin, '/'), *sign = strchr(begin, '@');
+    const bool has_brackets = uri->hostData.ip6 || uri->hostData.ipFuture.first;
+    const char *start, *end;
 
-    if (!sign || (sign > end && may_be_host(begin, end)))
-        return (struct view){ begin, 0 };
-    sign = memrchr(sign, '@', strcspn(sign, "/"));
-    return (struct view){ begin, (size_t) (sign + 1 - begin) };
+    if (!uri->scheme.first || uri->hostText.first == uri->hostText.afterLast)
+        return false;
+    start = uri->hostText.first - has_brackets;
+    end = uri->portText.first != uri->portText.afterLast ? uri->portText.afterLast
+                                                         : uri->hostText.afterLast + has_brackets;
+    *url = (struct url){ .scheme = view_between(uri->scheme.first, uri->scheme.afterLast),
+        .login = view_between(uri->scheme.afterLast + strlen("://"), start),
+        .authority = view_between(start, end),
+        .host = view_between(uri->hostText.first, uri->hostText.afterLast),
+        .rest = end };
+    return strchr("/?#", *end) != NULL; /* not a colon without a port */
+}
+
+/* People do not escape the blanks, umlauts or '%' of a path, so the parser must not see it. */
+static const char *
+end_of_checked(const char *text)
+{
+    const char *slashes = strstr(text, "//");
+
+    return slashes ? strchrnul(slashes + strlen("//"), '/') : text;
+}
+
+bool
+url_parse(const char *text, struct url *url)
+{
+    bool is_valid = false;
+    UriUriA uri;
+
+    if (text && uriParseSingleUriExA(&uri, text, end_of_checked(text), NULL) == URI_SUCCESS) {
+        is_valid = take_parts(&uri, url);
+        uriFreeUriMembersA(&uri);
+    }
+    if (!is_valid)
+        *url = (struct url){ view_of(""), view_of(""), view_of(""), view_of(""), "" };
+    return is_valid;
+}
+
+bool
+url_is_http(const char *text)
+{
+    struct url url;
+
+    return url_parse(text, &url) && (view_is(url.scheme, "http") || view_is(url.scheme, "https"));
 }
 
 struct view
-url_authority(const char *url)
+url_authority(const char *text)
 {
-    const char *scheme_end = url ? strstr(url, "://") : NULL;
-    const char *start = scheme_end ? scheme_end + strlen("://") : "";
+    struct url url;
 
-    return (struct view){ start, strcspn(start, "/") };
+    url_parse(text, &url);
+    return url.authority;
+}
+
+/*
+ * Return the login with its '@', or an empty view. A password that is not escaped makes the URL
+ * invalid, or ends the host early with '?' or '#'. Then all before the '@' may be secret.
+ */
+static struct view
+login_of(const char *text)
+{
+    const char *sign = strchr(text, '@'), *scheme_end = strstr(text, "://");
+    struct url url;
+
+    if (!sign)
+        return (struct view){ text, 0 };
+    if (url_parse(text, &url) && *url.rest == '/')
+        return url.login;
+    sign = memrchr(sign, '@', strcspn(sign, "/"));
+    return view_between(scheme_end && scheme_end < sign ? scheme_end + strlen("://") : text,
+        sign + 1);
 }
 
 bool

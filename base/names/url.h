@@ -2,7 +2,7 @@
 #define BASE_NAMES_URL_H
 
 /*
- * url - keeps the login of an address out of messages.
+ * url - splits a URL into its parts, with uriparser, and keeps its login out of messages.
  *
  *     https://USER:PASSWORD@HOST/PATH  ──▶  https://HOST/PATH
  *
@@ -20,9 +20,20 @@ struct public_url {
     char text[PUBLIC_URL_BYTES];
 };
 
-/*
- * Return "HOST:PORT" of "SCHEME://HOST:PORT/PATH". Empty for NULL, and for a text without a scheme.
- */
+/* The parts of SCHEME://USER:PASSWORD@HOST:PORT/PATH?QUERY. They point into the text. */
+struct url {
+    struct view scheme;
+    struct view login;     /* with its '@'; or empty */
+    struct view authority; /* HOST or HOST:PORT */
+    struct view host;      /* an IPv6 address has no brackets */
+    const char *rest;      /* from the path on, which is not checked */
+};
+
+/* Return false, with empty parts, for NULL and for a text without a valid scheme, host and port. */
+bool url_parse(const char *text, struct url *);
+/* Return true for a valid URL with the scheme http or https. */
+bool url_is_http(const char *text);
+/* Return only the authority. */
 struct view url_authority(const char *url);
 /* Return true for an http:// or https:// address with a login, and false for any other text. */
 bool url_has_login(const char *text);

@@ -12,6 +12,7 @@
 #include "base/names/object.h"
 #include "base/names/shell.h"
 #include "base/names/uri.h"
+#include "base/names/url.h"
 #include "cli/commands/access.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
@@ -118,12 +119,11 @@ try_mapped_buckets(struct sharing *self)
 
 /* Return the Host header that a browser sends for the URL: small letters, and no default port. */
 static char *
-host_of(const char *url)
+host_of(const struct url *url)
 {
-    const char *begin = strstr(url, "://") + strlen("://");
-    char *host = memory_copy(begin, strcspn(begin, "/")), *port = strrchr(host, ':');
+    char *host = view_dup(url->authority), *port = strrchr(host, ':');
 
-    if (port && strcmp(port, view_begins(view_of(url), "https") ? ":443" : ":80") == 0)
+    if (port && strcmp(port, view_is(url->scheme, "https") ? ":443" : ":80") == 0)
         *port = '\0';
     for (char *at = host; *at; at++)
         *at = (char) tolower((unsigned char) *at);
@@ -144,10 +144,9 @@ print_json(const char *link, const char *signer, uint64_t expires_s)
 }
 
 static enum exit_code
-print_link(const struct sharing *self, const char *url, uint64_t seconds)
+print_link(const struct sharing *self, const struct url *url, uint64_t seconds)
 {
     const char *signer = access_key ? access_key : self->key->access_key;
-    const char *address = strstr(url, "://") + strlen("://");
     const uint64_t now_s = clock_wall_ns() / 1000000000;
     struct report report;
     struct bytes link = { NULL, 0, 0 };
@@ -162,8 +161,7 @@ print_link(const struct sharing *self, const char *url, uint64_t seconds)
     sigv4_add_link(&link,
         &(struct sigv4_link){ signer, self->listed.record ? derived : secret, view_of(host),
             bytes_view(&self->object), now_s, seconds });
-    whole = memory_print("%.*s%s%s%s", (int) (address - url), url, host, strchrnul(address, '/'),
-        bytes_text(&link));
+    whole = memory_print("%.*s://%s%s%s", VIEW(url->scheme), host, url->rest, bytes_text(&link));
     if (options.json)
         print_json(whole, signer, now_s + seconds);
     else
@@ -182,6 +180,7 @@ static enum exit_code
 share_file(struct sharing *self, const char *uri, uint64_t seconds)
 {
     const bool is_object = path_is_in_buckets(view_of(self->path));
+    struct url parts;
     enum exit_code code;
     char *url;
     char directory[URI_BYTES_MAX + 1];
@@ -206,8 +205,11 @@ share_file(struct sharing *self, const char *uri, uint64_t seconds)
             access_key ? " " : "", access_key ? access_key : "", self->account, uri,
             access_key ? shell_word(access_key).text : "links", self->bucket);
     url = conf_s3_url(&self->conf->s3);
-    code = url ? print_link(self, url, seconds)
-               : call_failed("s3_api.listen has the port 0; set a port, or s3_api.public_url");
+    if (!url)
+        return call_failed("s3_api.listen has the port 0; set a port, or s3_api.public_url");
+    code = url_parse(url, &parts)
+        ? print_link(self, &parts, seconds)
+        : call_failed("%s is not an address for a link; see s3_api.public_url", url);
     free(url);
     return code;
 }

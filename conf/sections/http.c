@@ -62,7 +62,10 @@ is_private_host(const char *host)
 struct view
 conf_public_host(const struct conf_http *http)
 {
-    return host_without_port(url_authority(http->public_url).at);
+    struct url url;
+
+    url_parse(http->public_url, &url);
+    return url.host;
 }
 
 bool
@@ -88,6 +91,11 @@ read_server(struct conf_reader *self, json_t *json, const struct json_path *wher
         read_object(self, json, where, &server_object, self->conf);
     http->is_requested |= json != NULL;
     read_listener(self, &http->listener, where);
+    if (http->public_url && *http->public_url && !strchr(http->public_url, '$') &&
+        conf_public_host(http).length == 0)
+        complain(self, &(struct json_path){ where, "public_base_url", 0 },
+            "%s is not a URL such as 'https://files.example.com'",
+            show_text(http->public_url, &shown));
     if (!mode || json_is_null(mode))
         http->auth = http->root_key ? AUTH_KEY : AUTH_DEV;
     if (http->auth == AUTH_KEY && !http->root_key)

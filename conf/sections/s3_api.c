@@ -6,6 +6,7 @@
 #include "base/names/host.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
+#include "base/names/url.h"
 #include "conf/gateway/key_list.h"
 #include "conf/sections/sections.h"
 #include "conf/text/expand.h"
@@ -238,8 +239,7 @@ read_s3_api(struct conf_reader *self, json_t *json, const struct json_path *wher
     if (s3->key_count == 0)
         complain(self, &(struct json_path){ where, "keys", 0 },
             "a key is needed: [{\"access_key\": ..., \"secret_key\": ..., \"buckets\": [\"*\"]}]");
-    if (s3->public_url && !view_begins(view_of(s3->public_url), "http://") &&
-        !view_begins(view_of(s3->public_url), "https://"))
+    if (s3->public_url && !strchr(s3->public_url, '$') && !url_is_http(s3->public_url))
         complain(self, &(struct json_path){ where, "public_url", 0 },
             "%s is not a URL such as 'https://s3.example.com'", show_text(s3->public_url, &shown));
     read_listener(self, &s3->listener, where);

@@ -177,17 +177,18 @@ server_of(const struct store_parameters *given)
     return url_drop_login(server);
 }
 
+/* Clients lack the server's variables, so they cannot judge an address that has one. */
 static void
 check_server(struct conf_reader *self, const struct json_path *above, const char *server)
 {
     const struct json_path where = { above, "endpoint", 0 };
-    const char *colon = strstr(server, "://"), *host = colon ? colon + 3 : "";
     struct shown shown;
+    struct url url;
 
     if (strncmp(server, "https://", 8) != 0 && strncmp(server, "http://", 7) != 0)
         complain(self, &where, "%s begins with neither https:// nor http://",
             show_text(server, &shown));
-    else if (!*host || strpbrk(host, "/?# "))
+    else if (!strchr(server, '$') && (!url_parse(server, &url) || *url.rest))
         complain(self, &where,
             "%s is not the address of a server, like https://s3.example.com:9000",
             show_text(server, &shown));
@@ -240,8 +241,8 @@ check_given(struct conf_reader *self, const struct json_path *where, struct stor
 static struct view
 host_of(const char *server)
 {
-    const char *host = strstr(server, "://");
-    struct view found = view_of(host ? host + 3 : server);
+    const struct view authority = url_authority(server);
+    struct view found = authority.length > 0 ? authority : view_of(server);
     const char *colon = strrchr(found.at, ':');
 
     if (colon && (strcmp(colon, ":443") == 0 || strcmp(colon, ":80") == 0))
@@ -351,6 +352,7 @@ resolve_store(struct conf_reader *self, const struct json_path *where,
         .secret_key = given->secret_key,
         .session_token = given->session_token,
         .keys_file = given->keys_file,
+        .config_file = given->config_file,
         .keys_profile = given->keys_profile,
         .ca_file = given->ca_file,
         .escaped = given->normalize_encoding_chars,
@@ -380,8 +382,8 @@ resolve_store(struct conf_reader *self, const struct json_path *where,
 
 /*
  * Credentials as in the AWS tools: $AWS_ACCESS_KEY_ID and related variables, or the profile
- * $AWS_PROFILE in ~/.aws/credentials. For the file, only the path is stored. The keys are read
- * before their use, because other programs renew the keys.
+ * $AWS_PROFILE in ~/.aws/credentials or ~/.aws/config. For the files, only the paths are stored.
+ * The keys are read before their use, because other programs renew the keys.
  */
 
 static const char *
@@ -411,6 +413,8 @@ credentials_find(struct store_parameters *into)
     } else {
         into->keys_file =
             places_absolute(setting("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"));
-        into->keys_profile = copy_of(setting("AWS_PROFILE", "default"));
+        into->config_file = places_absolute(setting("AWS_CONFIG_FILE", "~/.aws/config"));
+        into->keys_profile =
+            copy_of(setting("AWS_PROFILE", setting("AWS_DEFAULT_PROFILE", "default")));
     }
 }

@@ -10,7 +10,7 @@
 
 struct store_parameters {
     char *bucket, *region, *endpoint, *prefix, *access_key, *secret_key, *session_token;
-    char *keys_file, *keys_profile; /* as in struct bucket */
+    char *keys_file, *config_file, *keys_profile; /* as in struct bucket */
     char *ca_file, *normalize_encoding_chars, *storage_class;
     char **headers; /* as in struct bucket */
     bool use_ssl, disable_ssl, use_path_style, disable_batch_delete, auto_detect_content_type;

@@ -25,10 +25,11 @@ enum { PREFIX_BYTES = 256 }; /* each entry of a listing repeats the prefix */
 static const char *
 path_of(const char *address)
 {
-    const char *host = strstr(address, "://");
-    const char *path = host ? strchr(host + 3, '/') : address;
+    struct url url;
 
-    return path ? path : "/";
+    if (!url_parse(address, &url))
+        return address;
+    return *url.rest == '/' ? url.rest : "/";
 }
 
 /* Return true if the request has come by way of the URL, and not straight to our port. */

@@ -63,6 +63,38 @@ the_settings_of_a_newer_openviking_are_understood(void)
 }
 
 static void
+an_address_must_be_valid_unless_it_has_an_unset_variable(void)
+{
+    static const struct {
+        const char *url;
+        size_t refusals;
+    } rows[] = {
+        { "https://${NOT_SET}", 0 },
+        { "https://host:$NOT_SET", 0 },
+        { "https://host:90o0", 3 },
+        { "https://host ", 3 },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char *text = memory_print(
+            "{\"server\": {\"public_base_url\": \"%s\"}, \"s3_api\": {\"public_url\": \"%s\", "
+            "\"keys\": [{\"access_key\": \"a\", \"secret_key\": \"s\", \"buckets\": []}]}, "
+            "\"storage\": {\"agfs\": {\"backend\": \"s3\", \"s3\": {\"bucket\": \"b\", "
+            "\"endpoint\": \"%s\"}, \"backups\": {\"items\": [{\"name\": \"b\", \"backend\": "
+            "\"s3\", \"s3\": {\"bucket\": \"b\", \"endpoint\": \"https://${OTHER_NOT_SET}\"}}]}}}}",
+            rows[i].url, rows[i].url, rows[i].url);
+        struct parsed parsed = parse_text(text);
+        size_t refusals = 0;
+
+        for (size_t p = 0; p < parsed.problems.count; p++)
+            refusals += !view_begins(view_of(parsed.problems.at[p].text), "warning");
+        check(refusals == rows[i].refusals);
+        parsed_free(&parsed);
+        free(text);
+    }
+}
+
+static void
 a_nas_of_openviking_is_a_local_directory(void)
 {
     struct parsed parsed = parse_text(
@@ -372,6 +404,8 @@ static const struct test tests[] = {
     { "each setting reaches its field", each_setting_reaches_its_field },
     { "the settings of a newer OpenViking are understood",
         the_settings_of_a_newer_openviking_are_understood },
+    { "an address must be valid, unless it has an unset variable",
+        an_address_must_be_valid_unless_it_has_an_unset_variable },
     { "a NAS of OpenViking is a local directory", a_nas_of_openviking_is_a_local_directory },
     { "an ignored key never puts a backup into the workspace",
         an_ignored_key_never_puts_a_backup_into_the_workspace },

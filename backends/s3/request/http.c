@@ -389,11 +389,11 @@ static const struct {
 
 /* The length of scheme, host and port. A report does not need the rest of the URL. */
 static int
-server_length(const char *url)
+server_length(const char *text)
 {
-    const char *host = strstr(url, "://");
+    struct url url;
 
-    return (int) (host ? (size_t) (host + 3 - url) + strcspn(host + 3, "/?") : strlen(url));
+    return (int) (url_parse(text, &url) ? (size_t) (url.rest - text) : strcspn(text, "?"));
 }
 
 /* Return true if this is how a TLS library describes an answer in plain HTTP. */

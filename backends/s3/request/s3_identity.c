@@ -183,13 +183,15 @@ fetch_machine_keys(struct job *job)
 
 /* ---- a credentials file --------------------------------------------------------------------- */
 
+/* Return false if the search goes on. A flawed file ends it, since a role may have other rights. */
 static bool
 read_file(struct backend *self)
 {
-    const struct bucket *bucket = self->bucket;
     struct credentials found;
 
-    if (!bucket->keys_file || !credentials_read(bucket->keys_file, bucket->keys_profile, &found))
+    self->file_failure = (struct report){};
+    if (!self->bucket->keys_profile ||
+        (credentials_read(self->bucket, &found, &self->file_failure) == DONE && !found.access_key))
         return false;
     end_search(self,
         (struct identity){ found.access_key, found.secret_key, found.session_token, 0 });
@@ -241,6 +243,9 @@ search_if_due(struct job *job)
 static enum outcome
 identity_missing(const struct backend *self, struct report *report)
 {
+    if (*self->file_failure.text)
+        return report_set(report, RETRY, CAUSE_PERMISSION_DENIED, "%s: %.400s", self->name,
+            self->file_failure.text);
     if (container_role_is_configured())
         return report_set(report, RETRY, CAUSE_PERMISSION_DENIED,
             "%s: cannot get keys for this container's role: %.300s", self->name,

@@ -87,3 +87,18 @@ def test_no_role_is_asked_for_through_a_proxy_or_before_a_credentials_file(site,
         assert agent.requests == []
         write_with(AWS_CONTAINER_CREDENTIALS_FULL_URI=agent.url + "/role")
         assert agent.requests
+
+
+@on(with_tokens)
+def test_a_flawed_credentials_file_is_named_and_no_role_replaces_it(site, service):
+    keys = service.temporary_keys()
+    replace(site.path("credentials"), "[work]\naws_access_key_id = old\naws_access_key_id = new\n")
+    replace(site.path("config"), "[profile work] # mine\nAWS_ACCESS_KEY_ID: %s\nAWS_SECRET_ACCESS_KEY: %s\nAWS_SESSION_TOKEN: %s\n" % tuple(keys))
+    with endpoint(MetadataService, keys) as machine:
+        start_without_keys(site, service, AWS_SHARED_CREDENTIALS_FILE=site.path("credentials"), AWS_CONFIG_FILE=site.path("config"),
+                           AWS_PROFILE="work", AWS_EC2_METADATA_SERVICE_ENDPOINT=machine.url)
+        site.write("a", "x")
+        until(lambda: "line 3 of %s repeats a key" % site.path("credentials") in site.status("store")["reason"], "the status names the line")
+        replace(site.path("credentials"), "")
+        site.in_sync()
+        assert (content(service, "a"), machine.times) == (b"x", 0)
