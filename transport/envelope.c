@@ -184,9 +184,14 @@ open_refusal(struct parts *parts, bool is_known)
     char header[2 * REPORT_TEXT_BYTES];
     struct report report;
 
-    if (parts->count < 2 ||
-        !request_explain(frame_view(&parts->frame[1]), &answer.answer.id, &report))
+    if (parts->count < 2)
         return NULL;
+    if (!request_explain(frame_view(&parts->frame[1]), &answer.answer.id, &report)) {
+        if (parts->count <= 3)
+            return NULL;
+        report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
+            "a message has at most two frames: the header and the body");
+    }
     if (!is_known)
         report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
             "the server cannot tell who you are: connect with ZMTP 3.0 or later");

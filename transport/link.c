@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/socket.h>
 #include <utlist.h>
 
 enum {
@@ -86,6 +87,16 @@ send_waiting(struct link *link, void *socket, const struct body *peer,
         send_shared(socket, &waiting->body, false);
 }
 
+/*
+ * Hang up, because libzmq holds all frames of a message in memory before we see the first. If the
+ * sender has just left, we may hit a new connection with its descriptor, whose peer then tries again.
+ */
+static void
+disconnect_sender(const struct body *frame)
+{
+    shutdown(zmq_msg_get(&frame->frame, ZMQ_SRCFD), SHUT_RDWR);
+}
+
 int
 link_message_receive(void *socket, bool has_peer, struct link_message *incoming)
 {
@@ -107,6 +118,8 @@ link_message_receive(void *socket, bool has_peer, struct link_message *incoming)
             body_clear(&beyond);
     }
     stored = count < 4 ? count : 4;
+    if (count > has_peer + 3)
+        disconnect_sender(head);
     if (count <= has_peer || count > has_peer + 3 || body_view(head).length != HEAD_BYTES ||
         !peer_is_known(socket, &head->frame)) {
         while (stored > 0)

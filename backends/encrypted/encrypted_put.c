@@ -174,7 +174,9 @@ take_bytes(const struct backend *self, const struct upload *upload, struct view 
 
     if (draft->decryptor)
         return convert(self, upload, bytes, report);
-    if (self->args.segments_from == UINT64_MAX && upload->written + bytes.length > LAYOUT_WHOLE_MAX)
+    if (self->args.segments_from == UINT64_MAX &&
+        (upload->written + bytes.length > LAYOUT_WHOLE_MAX ||
+            draft->inner.change.expected > LAYOUT_WHOLE_MAX))
         return report_set(report, REFUSED, CAUSE_TOO_LARGE,
             "%s: %s is larger than what OpenViking can encrypt; see \"envelope\" in ov.conf",
             self->name, path_excerpt(upload->change.path).text);

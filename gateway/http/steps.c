@@ -61,14 +61,24 @@ admit_connection(struct exchange *self)
     self->is_answered = true;
 }
 
-/* Answer if a reader's body is too large. */
+/* Answer if the body is too large for the key or for the route. */
 static void
 limit_body(struct exchange *self, uint64_t bytes)
 {
-    if (!self->is_read_only || self->is_answered || bytes <= SMALL_BYTES)
+    if (self->is_answered)
         return;
-    answer_error(&self->request, CAUSE_TOO_LARGE, NULL,
-        "with a link or a read-only key, a body may have at most %d KiB", SMALL_BYTES >> 10);
+    if (self->is_read_only && bytes > SMALL_BYTES)
+        answer_error(&self->request, CAUSE_TOO_LARGE, NULL,
+            "with a link or a read-only key, a body may have at most %d KiB", SMALL_BYTES >> 10);
+    else if (self->route->flags & JSON_BODY && bytes > JSON_BYTES_MAX)
+        answer_error(&self->request, CAUSE_TOO_LARGE, NULL,
+            "JSON of more than %d MiB is refused; send a large file through WebDAV",
+            JSON_BYTES_MAX >> 20);
+    else if (self->route->flags & XML_BODY && bytes > XML_BYTES_MAX)
+        answer_error(&self->request, CAUSE_TOO_LARGE, NULL, "XML of more than %d KiB is refused",
+            XML_BYTES_MAX >> 10);
+    else
+        return;
     self->is_answered = true;
 }
 
@@ -261,11 +271,6 @@ read_json(struct request *request)
     if (upload_size(&request->upload) == 0) {
         request->json = json_object();
         return true;
-    }
-    if (upload_size(&request->upload) > JSON_BYTES_MAX) {
-        answer_error(request, CAUSE_TOO_LARGE, NULL, "JSON of more than %d MiB is refused",
-            JSON_BYTES_MAX >> 20);
-        return false;
     }
     request->json = json_load_callback(json_piece, &body, JSON_ALLOW_NUL, &error);
     if (json_is_object(request->json))
@@ -526,7 +531,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     }
     limit_body(self, upload_size(&self->request.upload) + *length);
     /* The upload has failed, or is useless.  Before authentication, only a form has a body. */
-    if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY))) {
+    if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY | XML_BODY))) {
         *length = 0;
         return MHD_YES;
     }

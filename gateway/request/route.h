@@ -30,8 +30,11 @@ enum {              /* flags of a route */
      * for a fresh status.
      */
     MONITORED = 64,
-    HEAVY = 128, /* keeps one of the server's threads busy for long: see gateway/core/budget.h */
+    HEAVY = 128,    /* keeps one of the server's threads busy for long: see gateway/core/budget.h */
+    XML_BODY = 256, /* like FILE_BODY, but of at most XML_BYTES_MAX */
 };
+
+enum { XML_BYTES_MAX = 64 << 10 };
 
 struct route {
     const char *method, *pattern;

@@ -2,6 +2,7 @@
  * xml - parses the bodies of WebDAV's requests, and escapes the text of answers.
  */
 
+#include "gateway/request/route.h"
 #include "gateway/webdav/webdav.h"
 #include "gateway/wire/text.h"
 
@@ -11,7 +12,6 @@
 #include <stdio.h>
 
 enum {
-    DOCUMENT_BYTES_MAX = 64 << 10,
     DEPTH_MAX = 16,
     OWNER_BYTES_MAX = 1024,
     NAMESPACE_BYTES_MAX = 256,
@@ -154,11 +154,11 @@ bool
 webdav_body_read(struct request *request, struct webdav_body *body)
 {
     const uint64_t size = upload_size(&request->upload);
-    char *document = memory_new(DOCUMENT_BYTES_MAX);
-    const char *problem = "longer than 64 KiB";
+    char *document = memory_new(XML_BYTES_MAX);
+    const char *problem = "it cannot be read";
 
     *body = (struct webdav_body){ .count = 0 };
-    if (size <= DOCUMENT_BYTES_MAX &&
+    if (size <= XML_BYTES_MAX &&
         upload_read(&request->upload, 0, document, (size_t) size) == (ssize_t) size)
         problem = webdav_body_parse(body, (struct view){ document, (size_t) size });
     free(document);

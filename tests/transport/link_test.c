@@ -137,6 +137,34 @@ a_gap_or_a_repetition_ends_the_session(void)
 }
 
 static void
+too_many_frames_end_the_connection(void)
+{
+    const int timeout_ms = 60000, linger = 0;
+    const char head[32] = { 0 };
+    struct link_message incoming;
+    char endpoint[256], event[16];
+    size_t length = sizeof endpoint;
+    void *own = zmq_ctx_new(), *hub = zmq_socket(own, ZMQ_ROUTER);
+    void *worker = zmq_socket(own, ZMQ_DEALER), *monitor = zmq_socket(own, ZMQ_PAIR);
+
+    zmq_setsockopt(monitor, ZMQ_RCVTIMEO, &timeout_ms, sizeof timeout_ms);
+    zmq_setsockopt(worker, ZMQ_LINGER, &linger, sizeof linger);
+    check(zmq_bind(hub, "tcp://127.0.0.1:*") == 0 &&
+        zmq_getsockopt(hub, ZMQ_LAST_ENDPOINT, endpoint, &length) == 0);
+    check(zmq_socket_monitor(worker, "inproc://events", ZMQ_EVENT_DISCONNECTED) == 0 &&
+        zmq_connect(monitor, "inproc://events") == 0 && zmq_connect(worker, endpoint) == 0);
+    for (unsigned frame = 0; frame < 4; frame++)
+        check(zmq_send(worker, head, sizeof head, frame < 3 ? ZMQ_SNDMORE : 0) >= 0);
+    check(zmq_poll(&(zmq_pollitem_t){ hub, 0, ZMQ_POLLIN, 0 }, 1, timeout_ms) == 1);
+    check(link_message_receive(hub, true, &incoming) == -1);
+    check(zmq_recv(monitor, event, sizeof event, 0) > 0);
+    zmq_close(worker);
+    zmq_close(monitor);
+    zmq_close(hub);
+    zmq_ctx_term(own);
+}
+
+static void
 malformed_frames_are_dropped_whole(void)
 {
     static const struct {
@@ -177,6 +205,7 @@ static const struct test tests[] = {
     { "each message arrives once and in order", each_message_arrives_once_and_in_order },
     { "a gap or a repetition ends the session", a_gap_or_a_repetition_ends_the_session },
     { "malformed frames are dropped whole", malformed_frames_are_dropped_whole },
+    { "too many frames end the connection", too_many_frames_end_the_connection },
     { "the rate limit delays messages but no heartbeat",
         the_rate_limit_delays_messages_but_no_heartbeat },
 };

@@ -117,8 +117,8 @@ def test_no_large_body_of_a_reader_is_stored_but_a_link_still_uploads(site):
     unsigned = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
     for *start, headers in [(site.url, "PROPFIND", "/webdav/", scene.reader), (site.url, "POST", "/api/v1/search/glob", scene.reader),
                             scene.requests["s3 link"], (scene.s3.url, "GET", *scene.s3_reader.prepare("GET", "/photos", headers=unsigned))]:
-        assert scene.status((*start, {**headers, "Content-Length": len(body)}, body)) in (400, 429)
-        assert scene.status((*start, {**headers, "Transfer-Encoding": "chunked"}, b"400000\r\n%s\r\n0\r\n\r\n" % body)) in (400, 429)
+        assert scene.status((*start, {**headers, "Content-Length": len(body)}, body)) in (400, 413)
+        assert scene.status((*start, {**headers, "Transfer-Encoding": "chunked"}, b"400000\r\n%s\r\n0\r\n\r\n" % body)) in (400, 413)
         assert scene.of_gateways("io", b"wchar") - before < MIB, start
     assert scene.s3.send("PUT", scene.s3.link("PUT", "/photos/up"), body).status == 200
     assert scene.s3.do("GET", "/photos/up").body == body

@@ -148,6 +148,17 @@ def test_20_peers_that_announce_the_largest_allowed_frame_take_little_memory(sit
     assert is_closed(peer), "a larger one was not refused"
 
 
+def test_a_message_with_too_many_frames_is_refused_and_its_memory_returns(site):
+    server, client = begin(site)
+    before = memory(server)[1]
+    for header, number in (msgpack.packb(["PING", 7]), 7), (b"no header", 0):
+        for more in [b""] * 2, [bytes(MIB)] * 32:
+            client.socket.send_multipart([header, *more])
+            assert client.receive()[:4] == ["ANSWER", number, 2, "invalid_argument"]
+    client.is_served()
+    until(lambda: memory(server)[1] - before <= GROWTH_RESIDENT, "the frames' memory is free")
+
+
 def test_peers_that_announce_8_gib_before_the_handshake_are_disconnected(site):
     server, client = begin(site)
     before = memory(server)

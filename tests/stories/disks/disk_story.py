@@ -14,7 +14,10 @@ import pytest
 
 import knarr
 from support import MIB, ROOT, TIMEOUT_SECONDS, backup, has, needs_no_worker, needs_root, replace, tree, until
+from support.attributes import CONFIGURED
 from support.disks import Mounted, use_up
+from support.encryption import configure as encrypt
+from support.metadata import Client
 
 sys.dont_write_bytecode = True
 
@@ -35,6 +38,29 @@ def test_the_journal_takes_only_a_small_part_of_a_small_disk(site):
         site.write(ROOT + "b", "b")
         assert largest_segment() == 32 * MIB
         assert site.stop() == 0
+
+
+@pytest.mark.parametrize("primary", ["plain", "encrypted", "memory"])
+def test_a_size_that_the_primary_could_never_hold_is_refused_at_once(site, primary):
+    def write_at(offset, size):
+        return Client(site, is_watcher=False).ask("WRITE", ROOT + "a", 3, offset, size, 0, CONFIGURED, 0, 0, body=b"x")[0][3]
+
+    with Mounted(site, "data", 32 * MIB):
+        if primary == "encrypted":
+            encrypt(site)
+        else:
+            site.configure(agfs={"backend": "memory"} if primary == "memory" else None)
+        site.wrapper = ["prlimit", "--data=%d" % (2048 * MIB), "--cpu=60"]
+        site.start()
+        site.write(ROOT + "a", "a")
+        for size in [1 << 50, 1 << 62] + [33 * MIB] * (primary != "memory"):
+            has(site.refused("truncate", ROOT + "a", str(size)), "can never fit")
+            assert [write_at(size, 1), write_at(size, 2 ** 64 - 1)] == ["too_large"] * 2
+        assert site.knarr("cat", ROOT + "a") == "a"
+        assert "primary_" not in site.run("status", "--check").stdout.decode()
+        for size in [30 * MIB, 40 * MIB] if primary == "plain" else [2 * MIB]:  # a sparse file may outgrow its disk
+            site.knarr("truncate", ROOT + "a", str(size), "--wait")
+        assert write_at(1, 1) == "none"
 
 
 def replica(site, name):

@@ -31,6 +31,19 @@ def send_raw(site, *parts):
             answer += more
 
 
+def test_a_body_above_its_limit_gets_413_from_its_announced_length(site):
+    serve(site)
+    for line, most in (b"POST /api/v1/content/write", 32 << 20), (b"PROPFIND /webdav/", 64 << 10), (b"LOCK /webdav/resources/a", 64 << 10):
+        start = line + b" HTTP/1.1\r\nHost: localhost\r\n"
+        for length, status in (most, b"100"), (most + 1, b"413"), (1 << 62, b"413"):
+            with dial(site) as connection:
+                connection.sendall(start + b"Expect: 100-continue\r\nContent-Length: %d\r\n\r\n" % length)
+                assert connection.recv(12)[9:] == status, (line, length)
+        with dial(site) as connection:
+            connection.sendall(start + b"Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n" % (most + 1, b" " * (most + 1)))
+            assert connection.recv(12)[9:] == b"413", line
+
+
 def post(*headers, body=b""):
     return (b"POST /api/v1/content/write HTTP/1.1", b"Host: 127.0.0.1", *headers, b"", body)
 
