@@ -161,7 +161,8 @@ catalog_redirected_put(struct catalog *self, const struct catalog_redirected *re
     catalog_bind_number(statement, 7, redirected->is_released);
     catalog_bind_number(statement, 8, redirected->is_open);
     catalog_bind_number(statement, 9, redirected->is_moved);
-    return catalog_run(self, statement, report);
+    catalog_run_or_break(self, statement); /* no checkpoint may go on without this row */
+    return catalog_is_broken(self, report) ? self->broken_outcome : DONE;
 }
 
 static void

@@ -214,7 +214,7 @@ struct manifest_summary {
 /* `directory` is the place's own, for its intake log; NULL for a bucket. */
 enum outcome manifest_summarize(struct blocking, const char *directory, struct manifest_summary *,
     struct report *);
-uint64_t manifest_read_keep_days(struct blocking); /* of the last segment; 0 also after a failure */
+uint64_t manifest_read_keep_days(struct blocking); /* of the last readable segment, or KEEP_DAYS */
 
 /* index.c, only for manifest.c */
 size_t index_replay(struct manifest *, struct view items);

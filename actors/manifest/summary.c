@@ -7,6 +7,7 @@
 #include "actors/manifest/manifest.h"
 
 #include "actors/manifest/intake.h"
+#include "conf/conf.h"
 
 enum { REDONE_BYTES_MAX = 64 << 20 };
 
@@ -83,7 +84,6 @@ manifest_summarize(struct blocking place, const char *directory, struct manifest
 {
     struct search self = { place, .summary = summary };
     struct bytes logged = { NULL, 0, 0 }, redone = { NULL, 0, 0 };
-    struct report ignored;
     enum outcome outcome;
 
     *summary = (struct manifest_summary){ .seq = 0 };
@@ -93,9 +93,10 @@ manifest_summarize(struct blocking place, const char *directory, struct manifest
      */
     if (directory)
         intake_read(directory, &logged);
-    blocking_read_file(place, (struct reading){ .path = MANIFEST_REDONE }, REDONE_BYTES_MAX,
-        &redone, &ignored);
-    outcome = manifest_each_segment(place, search_segment, &self, report);
+    outcome = blocking_read_file(place, (struct reading){ .path = MANIFEST_REDONE },
+        REDONE_BYTES_MAX, &redone, report);
+    if (outcome == DONE || cause_is_absent(report->cause) || report->cause == CAUSE_DAMAGED)
+        outcome = manifest_each_segment(place, search_segment, &self, report);
     search_logged(&self, bytes_view(&redone));
     search_logged(&self, bytes_view(&logged));
     if (self.head.first + self.segments <= self.head.number) /* a segment is lost */
@@ -122,9 +123,11 @@ take_keep_days(void *keep_days, const struct message_segment *segment, struct vi
 uint64_t
 manifest_read_keep_days(struct blocking place)
 {
-    uint64_t keep_days = 0;
-    struct report ignored;
+    uint64_t keep_days = UINT64_MAX;
+    struct report report;
+    const enum outcome outcome = manifest_each_segment(place, take_keep_days, &keep_days, &report);
 
-    manifest_each_segment(place, take_keep_days, &keep_days, &ignored);
-    return keep_days;
+    if (keep_days != UINT64_MAX)
+        return keep_days;
+    return outcome == DONE ? 0 : KEEP_DAYS; /* a failed read must not turn versions off */
 }

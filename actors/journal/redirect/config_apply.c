@@ -145,12 +145,10 @@ reset_work(struct journal *self)
 static void
 begin(struct journal *self, uint64_t request)
 {
-    struct report report;
-
     reset_work(self);
     self->config_apply_phase = request > 0 ? CONFIG_APPLY_REQUESTED : CONFIG_APPLY_RUNS;
     self->config_apply->request = request;
-    catalog_set_number(self->catalog, REQUESTED, 1, &report);
+    catalog_note_number(self->catalog, REQUESTED, 1);
     journal_touch(self); /* a client waits, so a checkpoint is due */
 }
 
@@ -298,11 +296,9 @@ on_config_apply_request(void *arg, struct envelope *envelope)
 void
 config_apply_save(struct journal *self)
 {
-    struct report report;
-
     if (self->config_apply->is_done && self->config_apply->is_clean &&
         self->config_apply->postponed == 0) {
-        catalog_set_number(self->catalog, REQUESTED, 0, &report);
+        catalog_note_number(self->catalog, REQUESTED, 0);
         catalog_note_number(self->catalog, HAD_REDIRECTS, 0);
     }
 }

@@ -84,10 +84,9 @@ static void
 set_state(struct catalog *catalog, const char *directory, enum map_state state)
 {
     char *name = memory_print(MAP_PREFIX "%s", directory);
-    struct report report;
 
     if (state != state_of(catalog, directory))
-        catalog_set_number(catalog, name, state, &report); /* a failure breaks the catalog */
+        catalog_note_number(catalog, name, state);
     free(name);
 }
 

@@ -116,13 +116,11 @@ must_not_recycle(struct journal *self)
     const uint64_t starts =
         self->checkpoint_seq == 0 ? ENOUGH : catalog_number(self->catalog, ENCRYPTED);
     const bool is_encrypting_now = is_encrypting(&self->primary_args.encrypted);
-    struct report report;
 
-    catalog_set_number(self->catalog, ENCRYPTED,
+    catalog_note_number(self->catalog, ENCRYPTED,
         !is_encrypting_now    ? 0
             : starts < ENOUGH ? starts + 1
-                              : starts,
-        &report);
+                              : starts);
     return is_encrypting_now && starts < ENOUGH;
 }
 

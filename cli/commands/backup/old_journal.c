@@ -22,7 +22,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Return true if the workspace belongs to this primary, and has records after its last checkpoint. */
+/*
+ * Return true if the workspace belongs to this primary, and may have records after its last
+ * checkpoint. If we cannot read the journal, the replay tells the operator why.
+ */
 static bool
 needs_replay(const char *workspace, const struct marker *primary)
 {
@@ -32,17 +35,17 @@ needs_replay(const char *workspace, const struct marker *primary)
     struct catalog *catalog = NULL;
     struct wal_found found = { 0 };
     struct report ignored;
-    bool needs;
+    bool needs, is_unread = false;
 
     if (log >= 0) {
-        wal_check(log, &found, &ignored);
+        is_unread = wal_check(log, &found, &ignored) != DONE;
         disk->close(log);
         catalog = workspace_read_catalog(workspace);
     }
     if (catalog)
         primary_read_id(catalog, id);
-    needs =
-        catalog && strcmp(id, primary->id) == 0 && found.last_seq > catalog_checkpoint_seq(catalog);
+    needs = catalog && strcmp(id, primary->id) == 0 &&
+        (is_unread || found.last_seq > catalog_checkpoint_seq(catalog));
     catalog_close(&catalog);
     free(path);
     return needs;

@@ -44,14 +44,14 @@ note_any(void *has_any, const char *name, const struct entry *entry)
     return false;
 }
 
-static bool
-has_files_in(const struct candidate *self, const char *directory)
+static enum outcome
+find_files_in(const struct candidate *self, const char *directory, bool *has_any,
+    struct report *report)
 {
-    struct report ignored;
-    bool has_any = false;
+    const enum outcome outcome =
+        backend_each(self->kind, self->backend, directory, note_any, has_any, report);
 
-    backend_each(self->kind, self->backend, directory, note_any, &has_any, &ignored);
-    return has_any;
+    return is_absent(outcome, report) ? DONE : outcome;
 }
 
 static enum outcome
@@ -180,11 +180,14 @@ check_alone(const struct candidate *self, struct report *report)
 static enum outcome
 check_content(const struct candidate *self, struct report *report)
 {
-    bool has_run;
+    bool has_run, has_manifest = false, has_redirected = false;
 
-    if (!has_files_in(self, MANIFEST_DIRECTORY) && !self->promote->old_name)
+    if (find_files_in(self, MANIFEST_DIRECTORY, &has_manifest, report) != DONE ||
+        find_files_in(self, REDIRECTED_DIRECTORY, &has_redirected, report) != DONE)
+        return REFUSED;
+    if (!has_manifest && !self->promote->old_name)
         return refuse("it has no list of its files", report);
-    if (has_files_in(self, REDIRECTED_DIRECTORY) && !self->promote->old_name)
+    if (has_redirected && !self->promote->old_name)
         return refuse("it keeps redirected files under other names", report);
     if (openviking_has_run(&(struct metafile_home){ .kind = self->kind, .backend = self->backend },
             &has_run, report) != DONE)
@@ -300,10 +303,11 @@ suited_has_versions(const struct conf *next)
 {
     struct candidate self = { .kind = backend_kind_find(next->primary.kind) };
     struct report ignored;
-    const bool has_versions =
+    bool has_any = false;
+    const bool is_known =
         place_open_reader(next, &next->primary, self.kind, &self.backend, &ignored) == DONE &&
-        has_files_in(&self, PRIOR_DIRECTORY);
+        find_files_in(&self, PRIOR_DIRECTORY, &has_any, &ignored) == DONE;
 
     self.kind->close(&self.backend);
-    return has_versions;
+    return is_known && has_any;
 }

@@ -9,6 +9,7 @@
 #include "tests/check.h"
 
 #include <inttypes.h>
+#include <sqlite3.h>
 #include <unistd.h>
 
 static char directory[64];
@@ -53,6 +54,30 @@ put(const char *path, uint64_t content_id, const char *holders)
         .is_open = !holders[0] };
 
     check(catalog_redirected_put(catalog, &redirected, &report) == DONE);
+}
+
+/* SQLite undoes only the statement, as it may on a full disk, and keeps the transaction open. */
+static void
+no_checkpoint_follows_a_lost_row(void)
+{
+    char file[96];
+    sqlite3 *db;
+
+    open_new();
+    check(catalog_checkpoint(catalog, 1, &report) == DONE);
+    catalog_close(&catalog);
+    snprintf(file, sizeof file, "%s/catalog.db", directory);
+    check(sqlite3_open(file, &db) == SQLITE_OK &&
+        sqlite3_exec(db,
+            "CREATE TRIGGER fails BEFORE INSERT ON redirected BEGIN SELECT RAISE(ABORT, ''); END",
+            NULL, NULL, NULL) == SQLITE_OK);
+    sqlite3_close(db);
+    open_again();
+    check(catalog_redirected_put(catalog,
+              &(struct catalog_redirected){ .path = "/a", .content_id = 1, .holders = view_of("") },
+              &report) != DONE);
+    check(catalog_checkpoint(catalog, 2, &report) != DONE);
+    remove_all();
 }
 
 static char listed[256];
@@ -161,6 +186,7 @@ static const struct test tests[] = {
         a_row_is_found_by_its_path_and_by_its_content },
     { "rows go and move with their directory", rows_go_and_move_with_their_directory },
     { "a crash brings back the row", a_crash_brings_back_the_row },
+    { "no checkpoint follows a lost row", no_checkpoint_follows_a_lost_row },
     { "during a comparison, only an older copy is outdated",
         during_a_comparison_only_an_older_copy_is_outdated },
     { "a backup that begins its comparison may lack every row",

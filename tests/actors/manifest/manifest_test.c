@@ -4,6 +4,7 @@
 
 #include "actors/manifest/history.h"
 #include "base/memory.h"
+#include "conf/conf.h"
 #include "tests/check.h"
 
 #include <inttypes.h>
@@ -460,6 +461,44 @@ redone_rows_do_not_replace_those_of_a_later_segment(void)
     end();
 }
 
+/* The summary decides whether a backup that returns has writes that nobody else has. */
+static void
+a_summary_does_not_leave_out_redone_rows_that_it_cannot_read(void)
+{
+    const struct change obstacle = { .kind = MKDIR,
+        .path = MANIFEST_REDONE,
+        .seq = 1,
+        .mode = 0700 };
+    struct manifest_summary summary;
+
+    begin();
+    write_segments(1, 1);
+    check(manifest_summarize(place, NULL, &summary, &report) == DONE);
+    check(blocking_change(place, &obstacle, NULL, &report) == DONE);
+    check(manifest_summarize(place, NULL, &summary, &report) != DONE);
+    end();
+}
+
+static enum outcome
+fail_to_read(struct backend *, struct fiber *, struct reading *, struct report *failure)
+{
+    return report_set(failure, RETRY, CAUSE_NETWORK, "the line is down");
+}
+
+static void
+a_manifest_that_cannot_be_read_does_not_turn_versions_off(void)
+{
+    struct backend_kind failing;
+
+    begin();
+    write_segments(1, 1);
+    failing = *place.kind;
+    failing.read = fail_to_read;
+    check(manifest_read_keep_days(place) == 0);
+    check(manifest_read_keep_days((struct blocking){ &failing, place.backend, NULL }) == KEEP_DAYS);
+    end();
+}
+
 static void
 garbage_is_an_empty_manifest(void)
 {
@@ -563,6 +602,10 @@ static const struct test tests[] = {
         a_denied_manifest_is_reported_and_written_again_once },
     { "a replay reviews a prior whose row has got a new hash",
         a_replay_reviews_a_prior_whose_row_has_got_a_new_hash },
+    { "a summary does not leave out redone rows that it cannot read",
+        a_summary_does_not_leave_out_redone_rows_that_it_cannot_read },
+    { "a manifest that cannot be read does not turn versions off",
+        a_manifest_that_cannot_be_read_does_not_turn_versions_off },
     { "garbage is an empty manifest", garbage_is_an_empty_manifest },
     { "an illegal path is dropped despite a right checksum",
         an_illegal_path_is_dropped_despite_a_right_checksum },

@@ -392,6 +392,18 @@ def test_a_write_that_only_the_old_journal_has_is_rescued(site, is_encrypted):
 
 
 @pytest.mark.slow
+def test_an_old_journal_that_cannot_be_read_is_not_passed_over(site):
+    lose_primary_before_checkpoint(site, False)
+    site.refused("backup", "add", "home", site.path("old/viking"))
+    site.shared_environment["KNARR_FAULT"] = "call=read path=old/.knarr/journal do=EIO"
+    has(site.refused("backup", "accept", "home"), "cannot be replayed", "Input/output error", "--yes")
+    del site.shared_environment["KNARR_FAULT"]
+    has(site.knarr("backup", "accept", "home"), "Replayed")
+    site.in_sync()
+    assert rescue(site, 1) == {"last": "late"}
+
+
+@pytest.mark.slow
 def test_the_old_journal_is_replayed_although_files_were_redirected(site):
     needs_no_worker("a worker's backup is promoted on its own machine")
     site.configure([disk(site, "b"), disk(site, "c")])

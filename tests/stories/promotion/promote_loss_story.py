@@ -307,6 +307,14 @@ def test_a_backup_without_a_manifest_is_refused(site):
     assert tree(site.path("new")) == before
 
 
+def test_a_manifest_that_cannot_be_listed_does_not_count_as_missing(site):
+    begin(site)
+    lose(site)
+    site.shared_environment["KNARR_FAULT"] = "call=list path=new/.knarr-manifest do=EIO"
+    said = site.refused("promote", "new", "--yes")
+    assert "Input/output error" in said and "no list of its files" not in said, said
+
+
 def test_the_old_server_takes_no_write_once_it_meets_the_new_primary(old):
     old.configure([backup("new", old.path("new"))])
     old.start()
