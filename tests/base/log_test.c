@@ -106,6 +106,7 @@ hostile_text_stays_inside_its_quotes(void)
         { "\xc2\x9b"
           "2J",
             "\"\\xc2\\x9b2J\"", "\"\\u009b2J\"" }, /* a terminal's CSI in one character */
+        { "\xe2\x80\xa8", "\"\\xe2\\x80\\xa8\"", "\"\\u2028\"" }, /* a separator of lines */
         { "\xff\xfe", "\"\\xff\\xfe\"", "\"\xef\xbf\xbd\xef\xbf\xbd\"" },
         { "\xe2\x82", "\"\\xe2\\x82\"", "\"\xef\xbf\xbd\xef\xbf\xbd\"" },
         { "\xed\xa0\x80", "\"\\xed\\xa0\\x80\"", "\"\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\"" },

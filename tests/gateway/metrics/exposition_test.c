@@ -10,11 +10,11 @@ a_label_may_have_any_bytes(void)
     const char *expected = "# HELP a_total Things.\n"
                            "# TYPE a_total counter\n"
                            "a_total 3\n"
-                           "a_total{x=\"\\\"\\\\\\n\",y=\"\xef\xbf\xbd\"} 0.25\n";
+                           "a_total{x=\"\\\"\\\\\\n\",y=\"\xef\xbf\xbd\\\\u009b\\\\u2028\"} 0.25\n";
 
     exposition_metric(&out, "a_total", "counter", "Things.");
     exposition_sample(&out, "a_total", 3, NULL);
-    exposition_sample(&out, "a_total", 0.25, "x", "\"\\\n", "y", "\xff", NULL);
+    exposition_sample(&out, "a_total", 0.25, "x", "\"\\\n", "y", "\xff\xc2\x9b\xe2\x80\xa8", NULL);
     check(out.length == strlen(expected) && memcmp(out.at, expected, out.length) == 0);
     bytes_free(&out);
 }
