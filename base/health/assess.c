@@ -631,34 +631,12 @@ remedy_for_silence(const struct folder_facts *folder)
         : memory_print(CMD "knarr folder add %s" CMD_END, shell_word(folder->directory).text);
 }
 
-/* Return what follows `start` and a slash in the text; or NULL. */
-static const char *
-find_after(const char *text, const char *start)
-{
-    const size_t length = strlen(start);
-
-    return strncmp(text, start, length) == 0 && text[length] == '/'
-        ? text + length + strspn(text + length, "/")
-        : NULL;
-}
-
-/* Return what follows the folder's path or "./" in a pattern; or NULL. Any parent may be the ~. */
-static const char *
-find_below_folder(const char *pattern, const char *directory)
-{
-    const char *rest = find_after(pattern, *pattern == '.' ? "." : directory);
-
-    for (const char *end = directory; *pattern == '~' && end && !rest; end = strchr(end + 1, '/'))
-        rest = find_after(pattern + strcspn(pattern, "/"), end);
-    return rest;
-}
-
 /* 1.0 stored such patterns as they were given, and so does an edit by hand. Name one at a time. */
 static void
 assess_excludes(const struct folder_facts *folder, size_t index, struct health *health)
 {
     for (size_t i = 0; folder->excludes && folder->excludes[i]; i++) {
-        const char *rest = find_below_folder(folder->excludes[i], folder->directory);
+        const char *rest = left_out_find_below_folder(folder->excludes[i], folder->directory);
         char *anchored;
 
         if (!rest || !*rest)

@@ -78,3 +78,24 @@ left_out_remedy(const struct folder_facts *folder, size_t index)
     bytes_add_text(&text, "An exclude ends this note, too");
     return bytes_text(&text);
 }
+
+/* Return what follows `start` and a slash in the text; or NULL. */
+static const char *
+find_after(const char *text, const char *start)
+{
+    const size_t length = strlen(start);
+
+    return strncmp(text, start, length) == 0 && text[length] == '/'
+        ? text + length + strspn(text + length, "/")
+        : NULL;
+}
+
+const char *
+left_out_find_below_folder(const char *pattern, const char *directory)
+{
+    const char *rest = find_after(pattern, *pattern == '.' ? "." : directory);
+
+    for (const char *end = directory; *pattern == '~' && end && !rest; end = strchr(end + 1, '/'))
+        rest = find_after(pattern + strcspn(pattern, "/"), end);
+    return rest;
+}

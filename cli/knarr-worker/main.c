@@ -83,7 +83,8 @@ serve(const struct conf *conf)
     notify_ready();
     if (worker_run(&args, &report) == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), remedy_plain(report.text));
+    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR),
+        remedy_plain(remedy_make_printable(report.text)));
     return EXIT_FAILED;
 }
 
@@ -106,7 +107,8 @@ run_join(const char *line, const char *config, const char *directory, bool may_e
     }
     if (join(&invitation, config, directory, may_expose, &report) == DONE)
         return EXIT_DONE;
-    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR), remedy_plain(report.text));
+    fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR),
+        remedy_plain(remedy_make_printable(report.text)));
     return EXIT_FAILED;
 }
 
@@ -141,7 +143,7 @@ run_status(const char *config, bool is_json)
         return EXIT_USAGE;
     outcome = worker_print_status(conf->backups, is_json, &report);
     if (outcome != DONE)
-        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
+        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(remedy_make_printable(report.text)));
     conf_free(&conf);
     return outcome == DONE ? EXIT_DONE : EXIT_FAILED;
 }

@@ -46,7 +46,7 @@ reader_open(struct reader *self, const struct conf_backend *backup, const char *
             DONE &&
         manifest_open(&self->manifest, self->place, NULL, &report) == DONE)
         return true;
-    fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
+    fprintf(stderr, "knarr-worker: %s\n", remedy_plain(remedy_make_printable(report.text)));
     return false;
 }
 
@@ -257,7 +257,7 @@ worker_prune(const struct conf *conf, const struct prune_request *request)
     }
     if (uri && scope.path != uri &&
         uri_to_path(view_of(uri), view_of("default"), view_of("default"), path, &report) != DONE) {
-        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(report.text));
+        fprintf(stderr, "knarr-worker: %s\n", remedy_plain(remedy_make_printable(report.text)));
         return EXIT_USAGE;
     }
     if (!request->removes)

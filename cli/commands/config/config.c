@@ -144,7 +144,7 @@ print_value(const char *text)
     json_t *value = parsed ? parsed : json_string_nocheck(text);
 
     if (json_is_string(value) && !options.json)
-        text_line(stdout, "%s", json_string_value(value));
+        text_listing("%s", json_string_value(value));
     else if (json_dumpf(value, stdout, JSON_ENCODE_ANY | (options.json ? 0 : JSON_INDENT(2))) == 0)
         putchar('\n');
     json_decref(value);
