@@ -46,20 +46,28 @@ conf_s3_fini(struct conf_s3 *self)
 static char *
 read_secret(const struct conf_s3_key *key, struct report *report)
 {
-    char *secret = disk_read_file(key->secret_file, SECRET_BYTES_MAX, NULL);
+    size_t length;
+    char *text = disk_read_file(key->secret_file, SECRET_BYTES_MAX, &length), *secret = NULL;
+    struct view line;
 
-    if (!secret) {
+    if (!text) {
         report_errno_at(report, errno, key->secret_file, "cannot read %s, the secret of '%s'",
             key->secret_file, key->access_key);
         return NULL;
     }
-    secret[strcspn(secret, "\r\n")] = '\0';
-    if (*secret)
-        return secret;
-    report_set(report, REFUSED, CAUSE_CONFIG, "%s, the secret of '%s', has an empty first line",
-        key->secret_file, key->access_key);
-    free(secret);
-    return NULL;
+    line = secret_trim(text, text + strcspn(text, "\r\n"));
+    if (strlen(text) < length &&
+        !strpbrk(text, "\r\n")) /* UTF-16 would give a secret of one letter */
+        report_set(report, REFUSED, CAUSE_CONFIG,
+            "%s, the secret of '%s', has a NUL byte; save it as UTF-8 text", key->secret_file,
+            key->access_key);
+    else if (line.length == 0)
+        report_set(report, REFUSED, CAUSE_CONFIG, "%s, the secret of '%s', has an empty first line",
+            key->secret_file, key->access_key);
+    else
+        secret = view_dup(line);
+    secret_free(text);
+    return secret;
 }
 
 char *

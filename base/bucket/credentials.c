@@ -5,14 +5,12 @@
 #include "base/memory.h"
 #include "base/view.h"
 
-#include <ctype.h>
 #include <ini.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define NO_BREAK_SPACE "\xc2\xa0" /* comes along from web pages, and Python strips it */
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 enum { FILE_BYTES_MAX = 1 << 20 };
@@ -41,23 +39,25 @@ struct parser {
     unsigned flaw_number;
 };
 
-static struct view
-trimmed(const char *first, const char *after_last)
+struct view
+secret_trim(const char *first, const char *after_last)
 {
-    for (;;) {
-        const struct view rest = { first, (size_t) (after_last - first) };
+    /* A no-break space comes along from a web page, and a byte-order mark from Notepad. */
+    static const char *const blanks[] = { " ", "\t", "\r", "\n", "\f", "\v", "\xc2\xa0",
+        BYTE_ORDER_MARK };
 
-        if (rest.length > 0 && isspace((unsigned char) *first))
-            first++;
-        else if (rest.length > 0 && isspace((unsigned char) after_last[-1]))
-            after_last--;
-        else if (view_begins(rest, NO_BREAK_SPACE))
-            first += 2;
-        else if (rest.length >= 2 && memcmp(after_last - 2, NO_BREAK_SPACE, 2) == 0)
-            after_last -= 2;
-        else
-            return rest;
+    for (size_t i = 0; i < sizeof blanks / sizeof *blanks;) {
+        const size_t length = strlen(blanks[i]);
+        const bool fits = (size_t) (after_last - first) >= length;
+        const bool at_start = fits && memcmp(first, blanks[i], length) == 0;
+        const bool at_end =
+            fits && !at_start && memcmp(after_last - length, blanks[i], length) == 0;
+
+        first += at_start ? length : 0;
+        after_last -= at_end ? length : 0;
+        i = at_start || at_end ? 0 : i + 1;
     }
+    return (struct view){ first, (size_t) (after_last - first) };
 }
 
 static void
@@ -76,7 +76,7 @@ is_our_section(const struct parser *self, struct view name)
         return view_is(name, self->profile);
     if (!view_begins(name, "profile ") && !view_begins(name, "profile\t"))
         return false;
-    name = trimmed(name.at + strlen("profile"), name.at + name.length);
+    name = secret_trim(name.at + strlen("profile"), name.at + name.length);
     if (name.length > 1 && strchr("\"'", *name.at) && name.at[name.length - 1] == *name.at)
         name = (struct view){ name.at + 1, name.length - 2 };
     return view_is(name, self->profile);
@@ -109,7 +109,7 @@ next_line(char *into, int bytes, void *context)
     if (!*start)
         return nullptr;
     self->next = end + (strncmp(end, "\r\n", 2) == 0 ? 2 : *end != '\0');
-    self->line = trimmed(start, end);
+    self->line = secret_trim(start, end);
     self->number++;
     bracket = memchr(self->line.at, ']', self->line.length);
     *into = '\0';
@@ -140,7 +140,7 @@ on_setting(void *context, const char *, const char *name, const char *)
         if (strcasecmp(name, names[i]) == 0) {
             if (self->section[i].at)
                 note_flaw(self, "repeats a key of the profile");
-            self->section[i] = trimmed(value, self->line.at + self->line.length);
+            self->section[i] = secret_trim(value, self->line.at + self->line.length);
             self->is_key_ours = true;
         }
     return true;

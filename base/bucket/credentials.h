@@ -18,6 +18,7 @@
 
 #include "base/bucket/bucket.h"
 #include "base/outcome.h"
+#include "base/view.h"
 
 #include <stdbool.h>
 
@@ -33,6 +34,8 @@ struct credentials {
 enum outcome credentials_read(const struct bucket *, struct credentials *, struct report *);
 void credentials_forget(struct credentials *);
 void secret_free(char *); /* overwrites the memory first */
+/* Return a text without the blanks that pasting or an editor has left at its ends. */
+struct view secret_trim(const char *first, const char *after_last);
 
 /*
  * Return true if the secret is only $NAME or ${NAME}. A variable that is not set stays like that in

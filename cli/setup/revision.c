@@ -1,5 +1,6 @@
 #include "cli/setup/revision.h"
 
+#include "base/bucket/credentials.h"
 #include "base/bytes.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
@@ -94,12 +95,14 @@ revision_ask(struct revision *self, const char *key, const char *question)
 {
     char buffer[8192];
     const char *line;
+    struct view value;
 
     if (self->code != EXIT_DONE)
         return;
     line = isatty(STDIN_FILENO) ? getpass(question) : fgets(buffer, sizeof buffer, stdin);
-    if (line && strcspn(line, "\r\n") > 0)
-        revision_set(self, key, json_stringn(line, strcspn(line, "\r\n")));
+    value = line ? secret_trim(line, line + strcspn(line, "\r\n")) : view_of("");
+    if (value.length > 0)
+        revision_set(self, key, json_stringn(value.at, value.length));
     else
         self->code = call_failed("give the value of %s as a line on standard input", key);
 }

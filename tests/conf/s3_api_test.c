@@ -144,6 +144,12 @@ a_secret_is_usable_or_has_a_reason(void)
     check(file && has_secret(NULL, name, "empty first line"));
     check(fputs("hush\r\nmore\n", file) >= 0 && fclose(file) == 0);
     check(has_secret(NULL, name, "hush"));
+    file = fopen(name, "w");
+    check(file && fputs("\xef\xbb\xbfhush hush \t\n", file) >= 0 && fclose(file) == 0);
+    check(has_secret(NULL, name, "hush hush"));
+    file = fopen(name, "w");
+    check(file && fwrite(u"hush", 2, 4, file) == 4 && fclose(file) == 0);
+    check(has_secret(NULL, name, "save it as UTF-8"));
     leave_directory();
 }
 

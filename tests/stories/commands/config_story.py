@@ -188,7 +188,7 @@ def test_settings_are_set_and_unset_or_refused(site):
     site.configure([backup("a", site.path("a")), backup("a.b", site.path("b"))])
     site.start()
     before = content_of(site.conf)
-    site.knarr("config", "set", "backup.a.b.keep_days", "7", "server.root_api_key", "-", stdin=b'$HOME"\n')
+    site.knarr("config", "set", "backup.a.b.keep_days", "7", "server.root_api_key", "-", stdin=b'$HOME" \n')
     until(lambda: site.status("a.b")["keep_days"] == 7, "the backup has opened with its new setting")
     assert json.loads(content_of(site.conf))["server"] == {"root_api_key": '$HOME"'}
     assert b"$" not in content_of(site.conf)
