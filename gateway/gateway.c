@@ -15,7 +15,7 @@
 #include "gateway/server/direct.h"
 #include "gateway/server/sessions.h"
 #include "gateway/users/peer.h"
-#include "gateway/webdav/lock_table.h"
+#include "gateway/webdav/lock_files.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -85,6 +85,7 @@ api_start(struct gateway *self, const struct knarr_identity *identity)
     traffic_start(routes, route_count);
     self->temp_files = temp_files_new();
     self->locks = lock_table_new();
+    lock_files_load(self->uploads, self->locks);
     self->monitor = monitor_start(self->conf, identity, self->jobs);
     peer_start(self->conf, self->listener);
     staging_replay(self);

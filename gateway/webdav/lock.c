@@ -1,14 +1,15 @@
 /*
  * lock - LOCK and UNLOCK, and what the other methods must ask the table of locks.
  *
- * A lock that ends early, at its timeout or with the gateway, loses no text: its token then fails
- * the header If, so the editor cannot save over what somebody else has written since.
+ * If a lock ends while its editor is still open, the token fails the header If. So the editor cannot
+ * save over what somebody else has written since.
  */
 
 #include "base/clock.h"
 #include "base/memory.h"
 #include "gateway/core/context.h"
 #include "gateway/request/conditions.h"
+#include "gateway/webdav/lock_files.h"
 #include "gateway/webdav/webdav.h"
 
 #include <inttypes.h>
@@ -18,8 +19,6 @@
 #include <sys/param.h>
 
 enum { OK = 200, CREATED = 201, NO_CONTENT = 204, LOCKED = 423, INSUFFICIENT_STORAGE = 507 };
-
-enum { TIMEOUT_SECONDS_MAX = 600 }; /* so long can an editor that has crashed hold up others */
 
 /* A request and one URI, in the terms of the table, which all accounts share. */
 struct subject {
@@ -89,6 +88,7 @@ webdav_forget_locks(const struct request *request, const char *uri, enum lock_re
     SUBJECT subject = subject_of(request, uri);
 
     lock_table_forget(subject.table, subject.path, reach);
+    lock_files_sweep(request->gateway->uploads, subject.table);
 }
 
 bool
@@ -136,16 +136,34 @@ webdav_add_locks(struct bytes *into, const struct request *request, const char *
 
 /* ---- LOCK ----------------------------------------------------------------------------------- */
 
+/* A new or renewed lock, copied out of the table. */
+struct granted {
+    struct request *request;
+    struct bytes description, file;
+};
+
 static void
-answer_lock(struct request *request, int status, struct bytes *take_lock)
+copy_lock(void *context, const struct lock *lock)
 {
+    struct granted *self = context;
+
+    add_lock(&(struct discovery){ self->request, &self->description }, lock);
+    lock_file_pack(lock, &self->file);
+}
+
+static void
+save_and_answer(struct granted *take_lock, int status)
+{
+    struct request *request = take_lock->request;
     struct bytes text = {};
 
+    lock_file_save(request->gateway->uploads, bytes_view(&take_lock->file));
     bytes_add_text(&text,
         "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<D:prop xmlns:D=\"DAV:\"><D:lockdiscovery>");
-    bytes_add(&text, bytes_view(take_lock));
+    bytes_add(&text, bytes_view(&take_lock->description));
     bytes_add_text(&text, "</D:lockdiscovery></D:prop>\n");
-    bytes_free(take_lock);
+    bytes_free(&take_lock->description);
+    bytes_free(&take_lock->file);
     answer_bytes(request, status, "application/xml; charset=utf-8", &text);
 }
 
@@ -159,8 +177,8 @@ choose_end_ms(const struct request *request)
 
     if (wish && strncasecmp(wish, unit, strlen(unit)) == 0)
         seconds = strtoull(wish + strlen(unit), nullptr, 10);
-    if (seconds == 0 || seconds > TIMEOUT_SECONDS_MAX)
-        seconds = TIMEOUT_SECONDS_MAX;
+    if (seconds == 0 || seconds > LOCK_SECONDS_MAX)
+        seconds = LOCK_SECONDS_MAX;
     return clock_ms() + seconds * 1000;
 }
 
@@ -171,7 +189,7 @@ choose_token(char token[LOCK_TOKEN_BYTES])
     uint16_t parts[8];
 
     return RAND_bytes((unsigned char *) parts, sizeof parts) == 1 &&
-        snprintf(token, LOCK_TOKEN_BYTES, "opaquelocktoken:%04x%04x-%04x-4%03x-8%03x-%04x%04x%04x",
+        snprintf(token, LOCK_TOKEN_BYTES, LOCK_SCHEME "%04x%04x-%04x-4%03x-8%03x-%04x%04x%04x",
             parts[0], parts[1], parts[2], parts[3] & 0xfffU, parts[4] & 0xfffU, parts[5], parts[6],
             parts[7]) > 0;
 }
@@ -198,7 +216,7 @@ static void
 confirm(struct request *request, const char *uri, enum presence presence, const struct lock *lock)
 {
     const int status = presence == IS_ABSENT ? create_empty(request, uri) : OK;
-    struct bytes text = {};
+    struct granted granted = { .request = request };
     struct report report;
 
     if (status == 0) { /* the release fails only if the lock has expired */
@@ -206,8 +224,8 @@ confirm(struct request *request, const char *uri, enum presence presence, const 
             nullptr, &report);
         return;
     }
-    add_lock(&(struct discovery){ request, &text }, lock);
-    answer_lock(request, status, &text);
+    copy_lock(&granted, lock);
+    save_and_answer(&granted, status);
     answer_header(request, "Lock-Token", "<%s>", lock->token);
 }
 
@@ -226,6 +244,7 @@ grant(struct request *request, const char *uri, enum presence presence,
         .until_ms = choose_end_ms(request) };
     struct report report;
 
+    lock_files_sweep(request->gateway->uploads, subject.table);
     if (!lock.is_deep && strcmp(depth, "0") != 0)
         answer_error(request, CAUSE_INVALID_ARGUMENT, nullptr, "a lock's Depth is 0 or infinity");
     else if (!choose_token(lock.token))
@@ -240,14 +259,14 @@ static void
 refresh(struct request *request, const char *uri)
 {
     SUBJECT subject = subject_of(request, uri);
-    struct bytes text = {};
+    struct granted granted = { .request = request };
 
     if (!conditions_lists(request))
         answer_error(request, CAUSE_INVALID_ARGUMENT, nullptr,
             "LOCK needs a body for a new lock, or the header If to renew one");
     else if (lock_table_refresh(subject.table, &subject.client, subject.path,
-                 choose_end_ms(request), add_lock, &(struct discovery){ request, &text }))
-        answer_lock(request, OK, &text);
+                 choose_end_ms(request), copy_lock, &granted))
+        save_and_answer(&granted, OK);
     else
         webdav_refuse_condition(request);
 }
@@ -284,6 +303,7 @@ release(struct request *request, const char *uri, struct view token)
         answer_empty(request, NO_CONTENT);
     else
         answer_error(request, report.cause, nullptr, "%s: %s", uri, report.text);
+    lock_files_sweep(request->gateway->uploads, subject.table);
 }
 
 void

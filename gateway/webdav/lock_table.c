@@ -26,7 +26,7 @@ struct change {
 
 struct lock_table {
     pthread_mutex_t mutex;
-    struct entry **entries; /* sorted by path; an expired one stays until the next grant */
+    struct entry **entries; /* sorted by path; one that has ended stays until the next sweep */
     size_t count;
     struct change *changes;
 };
@@ -196,18 +196,22 @@ alters(const struct change *change, const struct lock *lock)
         (change->reach & ALTERS_MEMBERS && is_below(lock->path, change->path));
 }
 
-static void
-remove_expired(struct lock_table *self)
+void
+lock_table_sweep(struct lock_table *self, lock_visitor *visit, void *context)
 {
-    const uint64_t now_ms = clock_ms();
     size_t kept = 0;
 
-    for (size_t i = 0; i < self->count; i++)
-        if (now_ms < self->entries[i]->lock.until_ms)
+    pthread_mutex_lock(&self->mutex);
+    for (size_t i = 0; i < self->count; i++) {
+        if (is_live(&self->entries[i]->lock)) {
             self->entries[kept++] = self->entries[i];
-        else
-            free(self->entries[i]);
+            continue;
+        }
+        visit(context, &self->entries[i]->lock);
+        free(self->entries[i]);
+    }
     self->count = kept;
+    pthread_mutex_unlock(&self->mutex);
 }
 
 static enum outcome
@@ -218,7 +222,7 @@ check_conflicts(const struct lock_table *self, const struct lock *lock, struct r
     for (size_t i = 0; i < self->count; i++) {
         const struct lock *other = &self->entries[i]->lock;
 
-        if ((covers(other, lock->path) || covers(lock, other->path)) &&
+        if ((covers(other, lock->path) || covers(lock, other->path)) && is_live(other) &&
             (!lock->is_shared || !other->is_shared || ++sharers > LOCK_SHARERS_MAX))
             return report_lock(report, other, lock->path);
     }
@@ -280,7 +284,6 @@ lock_table_grant(struct lock_table *self, const struct lock *lock, struct report
     enum outcome outcome;
 
     pthread_mutex_lock(&self->mutex);
-    remove_expired(self);
     outcome = check_conflicts(self, lock, report);
     if (outcome == DONE)
         outcome = check_room(self, entry, report);

@@ -20,8 +20,11 @@
 
 #include <stdint.h>
 
+#define LOCK_SCHEME "opaquelocktoken:" /* the start of each token */
+
 enum {
     LOCK_TOKEN_BYTES = 64,
+    LOCK_SECONDS_MAX = 600,          /* so long can an editor that has crashed hold up others */
     LOCK_USER_BYTES_MAX = 4 << 20,   /* of memory, for all locks of a user */
     LOCK_TABLE_BYTES_MAX = 64 << 20, /* and of all users */
     LOCK_SHARERS_MAX = 32,           /* shared locks that overlap */
@@ -61,13 +64,15 @@ enum outcome lock_table_grant(struct lock_table *, const struct lock *, struct r
 bool lock_table_refresh(struct lock_table *, const struct lock_client *, const char *path,
     uint64_t until_ms, lock_visitor *, void *context);
 /*
- * Remove the lock with this token that covers the path. `user` NULL: of any user. The cause of a
+ * End the lock with this token that covers the path. `user` NULL: of any user. The cause of a
  * failure is CAUSE_CONFLICT or CAUSE_PERMISSION_DENIED.
  */
 enum outcome lock_table_release(struct lock_table *, const char *path, struct view token,
     const char *user, struct report *);
-/* Remove the locks below a path, and with ALTERS_SELF those on the path itself. */
+/* End the locks below a path, and with ALTERS_SELF those on the path itself. */
 void lock_table_forget(struct lock_table *, const char *path, enum lock_reach);
+/* Visit and free the locks that have ended. Until then, they count against the limits. */
+void lock_table_sweep(struct lock_table *, lock_visitor *, void *context);
 
 /* Visit each lock that covers the path. */
 void lock_table_visit(struct lock_table *, const char *path, lock_visitor *, void *context);

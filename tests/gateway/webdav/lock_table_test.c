@@ -98,11 +98,17 @@ fill(struct lock_table *table, const char *user)
 }
 
 static void
+count_lock(void *count, const struct lock *)
+{
+    ++*(size_t *) count;
+}
+
+static void
 one_user_cannot_fill_the_table(void)
 {
     struct lock_table *table = lock_table_new();
     const size_t share = fill(table, "ann");
-    size_t count = 2 * share;
+    size_t count = 2 * share, swept = 0;
 
     check(share == LOCK_USER_BYTES_MAX / OWNER_BYTES - 1);
     check(fill(table, "bob") == share);
@@ -110,7 +116,8 @@ one_user_cannot_fill_the_table(void)
         count += fill(table, user);
     check(count * OWNER_BYTES <= LOCK_TABLE_BYTES_MAX);
     lock_table_forget(table, "ann", ALTERS_MEMBERS);
-    check(fill(table, "ann") == share);
+    lock_table_sweep(table, count_lock, &swept);
+    check(swept == share && fill(table, "ann") == share);
     lock_table_free(&table);
 }
 

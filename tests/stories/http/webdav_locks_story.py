@@ -1,5 +1,6 @@
 """A WebDAV lock keeps other clients away, until it ends."""
 
+import glob
 import os
 import signal
 from xml.etree import ElementTree
@@ -86,10 +87,25 @@ def test_the_lock_of_a_crashed_editor_ends_and_its_token_overwrites_nothing(site
     until(lambda: dav(site, "PUT", "a", b"Bob's").status == 204, "the lock ends")
     assert [dav(site, method, "a", If=f"({forgotten})").status for method in ("PUT", "LOCK")] == [412, 412]
     assert (dav(site, "GET", "a").body, dav(site, "PUT", "renewed", b"").status, dav(site, "LOCK", "a").status) == (b"Bob's", 423, 400)
+
+
+def test_a_lock_outlives_a_restart(site):
+    def files():
+        return glob.glob(site.path("data/.knarr/gateway/lock-*"))
+
+    serve(site)
+    lock(site, "torn")
+    os.truncate(files()[0], 80)
+    dav(site, "MKCOL", "d")
+    tokens = {name: lock(site, name) for name in ("a", "d", "released", "removed")}
+    dav(site, "UNLOCK", "released", Lock_Token=tokens["released"])
+    dav(site, "DELETE", "removed", If=f"({tokens['removed']})")
+    before = [found for found in described(dav(site, "PROPFIND", "")) if found[0] != DAV + "torn"]
     os.kill(gateway_of(site), signal.SIGKILL)
     until(lambda: len(addresses(site)) > 1, "the next gateway is ready")
-    assert dav(await_gateway(site), "PUT", "renewed", b"Bob's").status == 204
-    assert dav(site, "PUT", "renewed", b"Ann's", If=f"({renewed})").status == 412
+    assert (described(dav(await_gateway(site), "PROPFIND", "")), len(files())) == (before, 2)
+    assert [dav(site, "PUT", name, b"").status for name in ("a", "d/a", "released", "removed")] == [423, 423, 204, 201]
+    assert dav(site, "PUT", "a", b"saved", If=f"({tokens['a']})").status == 204
 
 
 def test_a_token_serves_only_its_user_and_an_administrator_can_end_a_lock(site):
