@@ -388,7 +388,7 @@ add(struct access_command *self)
         return EXIT_USAGE;
     if (until && (!moment_parse(until, now_ns, &end_ns) || end_ns <= now_ns))
         return call_usage(self->call,
-            "--until: '%s' is not a time in the future, as YYYY-MM-DD [HH:MM]", until);
+            "--until: '%s' is not a time in the future, as YYYY-MM-DD [HH:MM[+ZONE]]", until);
     if (set_up(self) != EXIT_DONE)
         return EXIT_FAILED;
     self->record = new_record(self, duration ? now_ns + ms * 1000000 : end_ns);

@@ -9,8 +9,8 @@
 #define HOUR (3600 * SECOND)
 
 /* 2026-10-26 12:00:00.5 in Berlin. The clocks went back on the day before. */
-static const uint64_t midnight_ns = 1792969200 * SECOND;
-static const uint64_t now_ns = midnight_ns + 12 * HOUR + SECOND / 2;
+constexpr uint64_t midnight_ns = 1792969200 * SECOND;
+constexpr uint64_t now_ns = midnight_ns + 12 * HOUR + SECOND / 2;
 
 static void
 move_to_berlin(void)
@@ -19,74 +19,75 @@ move_to_berlin(void)
     tzset();
 }
 
+static const struct {
+    const char *text;
+    uint64_t first_ns, length_ns;
+} spellings[] = {
+    { "today", midnight_ns, 24 * HOUR },
+    { "yesterday", midnight_ns - 25 * HOUR, 25 * HOUR },
+    { "yesterday 23:00", midnight_ns - HOUR, 1 },
+    { "2026-10-25 01:59", midnight_ns - 23 * HOUR - 60 * SECOND, 1 },
+    { "2026-10-25 03:00", midnight_ns - 21 * HOUR, 1 },
+    { "2026-10-25 02:00+0100", midnight_ns - 22 * HOUR, 1 },
+    { "2026-10-25 18:00-05:00", midnight_ns, 1 },
+    { "2026-10-25T03:00-05:00", midnight_ns - 15 * HOUR, 1 },
+    { "2026-10-25 03:00-0500", midnight_ns - 15 * HOUR, 1 },
+    { "2026-10-25 03:00:00-05:00", midnight_ns - 15 * HOUR, SECOND },
+    { "now", now_ns, 1 },
+    { "12:00", midnight_ns + 12 * HOUR, 1 },
+    { "6:00", midnight_ns + 6 * HOUR, 1 },
+    { "02:00", midnight_ns + 2 * HOUR, 1 },
+    { "13:00", midnight_ns - 11 * HOUR, 1 },
+    { "1 second ago", now_ns - SECOND, 1 },
+    { "120 minutes ago", now_ns - 2 * HOUR, 1 },
+    { "60 min ago", now_ns - HOUR, 1 },
+    { "2 hours ago", now_ns - 2 * HOUR, 1 },
+    { "3 days ago", now_ns - 72 * HOUR, 1 },
+    { "1 week ago", now_ns - 168 * HOUR, 1 },
+    { "2 months ago", now_ns - (61 * 24 + 1) * HOUR, 1 },
+    { "1 year ago", now_ns - 365 * 24 * HOUR, 1 },
+    { "Mon Oct 26 00:00:00 CET 2026", midnight_ns, SECOND },
+    { "Sun Oct 25 23:00:00 UTC 2026", midnight_ns, SECOND },
+    { "Sun Oct  4 23:00:00 GMT 2026", midnight_ns - 21 * 24 * HOUR, SECOND },
+    { "Sun Oct 25 02:00:00 CEST 2026", midnight_ns - 23 * HOUR, SECOND },
+    { "Sun Oct 25 02:00:00 CET 2026", midnight_ns - 22 * HOUR, SECOND },
+    { "Mon Oct 26 02:00:00 +03 2026", midnight_ns, SECOND },
+    { "Mon Oct 26 12:00:00 AM CET 2026", midnight_ns, SECOND },
+    { "Sun Oct 25 11:00:00 PM UTC 2026", midnight_ns, SECOND },
+    { "Sun 25 Oct 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
+    { "Sunday 25 October 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
+    { "Sun 25 Oct 2026 23:00:00 CET", midnight_ns - HOUR, SECOND },
+    { "Sun 25 Oct 23:00:00 CET 2026", midnight_ns - HOUR, SECOND },
+    { "Sunday, 25 October, 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
+    { "Sunday, October 25, 2026 PM11:00:00 CET", midnight_ns - HOUR, SECOND },
+    { "Mon, 26 Oct 2026 00:00:00 +0100", midnight_ns, SECOND },
+    { "2026-10-25", midnight_ns - 25 * HOUR, 25 * HOUR },
+    { "2026-10-26 01:00:02", midnight_ns + HOUR + 2 * SECOND, SECOND },
+    { "2026-10-26T00:00:00.25Z", midnight_ns + HOUR + SECOND / 4, SECOND / 100 },
+    { "2026-10-26 00:00:00.0000000079+01:00", midnight_ns + 7, 1 },
+    { "2026-10-25 02:00:00+0200", midnight_ns - 23 * HOUR, SECOND },
+    { "2026-10-25 02:00:00+0100", midnight_ns - 22 * HOUR, SECOND },
+    { "1792969200", midnight_ns, SECOND },
+    { "1792969200000000007", midnight_ns + 7, 1 },
+    { "2h", now_ns - 2 * HOUR, 1 },
+    { "1w", now_ns - 168 * HOUR, 1 },
+    { "120m", now_ns - 2 * HOUR, 1 },
+    { "120min", now_ns - 2 * HOUR, 1 },
+    { "0mo", now_ns, 1 },
+    { "2mo", now_ns - (61 * 24 + 1) * HOUR, 1 },
+    { "12mo", now_ns - 365 * 24 * HOUR, 1 },
+};
+
 static void
 each_spelling_gives_its_period(void)
 {
-    const struct {
-        const char *text;
-        uint64_t first_ns, length_ns;
-    } rows[] = {
-        { "today", midnight_ns, 24 * HOUR },
-        { "yesterday", midnight_ns - 25 * HOUR, 25 * HOUR },
-        { "yesterday 23:00", midnight_ns - HOUR, 1 },
-        { "2026-10-25 01:59", midnight_ns - 23 * HOUR - 60 * SECOND, 1 },
-        { "2026-10-25 03:00", midnight_ns - 21 * HOUR, 1 },
-        { "2026-10-25 02:00+0100", midnight_ns - 22 * HOUR, 1 },
-        { "2026-10-25 18:00-05:00", midnight_ns, 1 },
-        { "2026-10-25T03:00-05:00", midnight_ns - 15 * HOUR, 1 },
-        { "2026-10-25 03:00-0500", midnight_ns - 15 * HOUR, 1 },
-        { "2026-10-25 03:00:00-05:00", midnight_ns - 15 * HOUR, SECOND },
-        { "now", now_ns, 1 },
-        { "12:00", midnight_ns + 12 * HOUR, 1 },
-        { "6:00", midnight_ns + 6 * HOUR, 1 },
-        { "02:00", midnight_ns + 2 * HOUR, 1 },
-        { "13:00", midnight_ns - 11 * HOUR, 1 },
-        { "1 second ago", now_ns - SECOND, 1 },
-        { "120 minutes ago", now_ns - 2 * HOUR, 1 },
-        { "60 min ago", now_ns - HOUR, 1 },
-        { "2 hours ago", now_ns - 2 * HOUR, 1 },
-        { "3 days ago", now_ns - 72 * HOUR, 1 },
-        { "1 week ago", now_ns - 168 * HOUR, 1 },
-        { "2 months ago", now_ns - (61 * 24 + 1) * HOUR, 1 },
-        { "1 year ago", now_ns - 365 * 24 * HOUR, 1 },
-        { "Mon Oct 26 00:00:00 CET 2026", midnight_ns, SECOND },
-        { "Sun Oct 25 23:00:00 UTC 2026", midnight_ns, SECOND },
-        { "Sun Oct  4 23:00:00 GMT 2026", midnight_ns - 21 * 24 * HOUR, SECOND },
-        { "Sun Oct 25 02:00:00 CEST 2026", midnight_ns - 23 * HOUR, SECOND },
-        { "Sun Oct 25 02:00:00 CET 2026", midnight_ns - 22 * HOUR, SECOND },
-        { "Mon Oct 26 02:00:00 +03 2026", midnight_ns, SECOND },
-        { "Mon Oct 26 12:00:00 AM CET 2026", midnight_ns, SECOND },
-        { "Sun Oct 25 11:00:00 PM UTC 2026", midnight_ns, SECOND },
-        { "Sun 25 Oct 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
-        { "Sunday 25 October 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
-        { "Sun 25 Oct 2026 23:00:00 CET", midnight_ns - HOUR, SECOND },
-        { "Sun 25 Oct 23:00:00 CET 2026", midnight_ns - HOUR, SECOND },
-        { "Sunday, 25 October, 2026 11:00:00 PM CET", midnight_ns - HOUR, SECOND },
-        { "Sunday, October 25, 2026 PM11:00:00 CET", midnight_ns - HOUR, SECOND },
-        { "Mon, 26 Oct 2026 00:00:00 +0100", midnight_ns, SECOND },
-        { "2026-10-25", midnight_ns - 25 * HOUR, 25 * HOUR },
-        { "2026-10-26 01:00:02", midnight_ns + HOUR + 2 * SECOND, SECOND },
-        { "2026-10-26T00:00:00.25Z", midnight_ns + HOUR + SECOND / 4, SECOND / 100 },
-        { "2026-10-26 00:00:00.0000000079+01:00", midnight_ns + 7, 1 },
-        { "2026-10-25 02:00:00+0200", midnight_ns - 23 * HOUR, SECOND },
-        { "2026-10-25 02:00:00+0100", midnight_ns - 22 * HOUR, SECOND },
-        { "1792969200", midnight_ns, SECOND },
-        { "1792969200000000007", midnight_ns + 7, 1 },
-        { "2h", now_ns - 2 * HOUR, 1 },
-        { "1w", now_ns - 168 * HOUR, 1 },
-        { "120m", now_ns - 2 * HOUR, 1 },
-        { "120min", now_ns - 2 * HOUR, 1 },
-        { "0mo", now_ns, 1 },
-        { "2mo", now_ns - (61 * 24 + 1) * HOUR, 1 },
-        { "12mo", now_ns - 365 * 24 * HOUR, 1 },
-    };
     struct period period;
 
     move_to_berlin();
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        check(moment_parse_period(rows[i].text, now_ns, &period));
-        check(period.first_ns == rows[i].first_ns);
-        check(period.last_ns == rows[i].first_ns + rows[i].length_ns - 1);
+    for (size_t i = 0; i < sizeof spellings / sizeof *spellings; i++) {
+        check(moment_parse_period(spellings[i].text, now_ns, &period));
+        check(period.first_ns == spellings[i].first_ns);
+        check(period.last_ns == spellings[i].first_ns + spellings[i].length_ns - 1);
     }
 }
 
