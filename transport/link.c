@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/socket.h>
 #include <utlist.h>
 
 enum {
@@ -87,22 +86,12 @@ send_waiting(struct link *link, void *socket, const struct body *peer,
         send_shared(socket, &waiting->body, false);
 }
 
-/*
- * Hang up, because libzmq holds all frames of a message in memory before we see the first. If the
- * sender has just left, we may hit a new connection with its descriptor, whose peer then tries again.
- */
-static void
-disconnect_sender(const struct body *frame)
-{
-    shutdown(zmq_msg_get(&frame->frame, ZMQ_SRCFD), SHUT_RDWR);
-}
-
 int
 link_message_receive(void *socket, bool has_peer, struct link_message *incoming)
 {
     struct body frames[4], *head = &frames[has_peer];
     int count = 0, stored;
-    bool has_more = true;
+    bool has_more = true, is_too_long;
 
     memset(incoming, 0, sizeof *incoming);
     while (has_more) {
@@ -118,9 +107,7 @@ link_message_receive(void *socket, bool has_peer, struct link_message *incoming)
             body_clear(&beyond);
     }
     stored = count < 4 ? count : 4;
-    if (count > has_peer + 3)
-        disconnect_sender(head);
-    if (count <= has_peer || count > has_peer + 3 || body_view(head).length != HEAD_BYTES ||
+    if (count <= has_peer || body_view(head).length != HEAD_BYTES ||
         !peer_is_known(socket, &head->frame)) {
         while (stored > 0)
             body_clear(&frames[--stored]);
@@ -130,14 +117,15 @@ link_message_receive(void *socket, bool has_peer, struct link_message *incoming)
     body_init(&incoming->header);
     body_init(&incoming->body);
     incoming->session = read_number((const uint8_t *) body_view(head).at);
-    incoming->number = read_number((const uint8_t *) body_view(head).at + 8);
+    is_too_long = count > has_peer + 3;
+    incoming->number = is_too_long ? 0 : read_number((const uint8_t *) body_view(head).at + 8);
     incoming->connection = zmq_msg_get(&head->frame, ZMQ_SRCFD);
     incoming->has_header = count > has_peer + 1;
     if (has_peer)
         body_move(&incoming->peer, &frames[0]);
-    if (incoming->has_header)
+    if (incoming->has_header && !is_too_long)
         body_move(&incoming->header, &head[1]);
-    if (count > has_peer + 2)
+    if (count == has_peer + 3)
         body_move(&incoming->body, &head[2]);
     while (stored > 0)
         body_clear(&frames[--stored]);

@@ -137,31 +137,22 @@ a_gap_or_a_repetition_ends_the_session(void)
 }
 
 static void
-too_many_frames_end_the_connection(void)
+too_many_frames_end_the_session(void)
 {
-    const int timeout_ms = 60000, linger = 0;
-    const char head[32] = { 0 };
+    const char head[32] = { [0] = 7, [8] = 1 }; /* the session, and its first number */
     struct link_message incoming;
-    char endpoint[256], event[16];
-    size_t length = sizeof endpoint;
-    void *own = zmq_ctx_new(), *hub = zmq_socket(own, ZMQ_ROUTER);
-    void *worker = zmq_socket(own, ZMQ_DEALER), *monitor = zmq_socket(own, ZMQ_PAIR);
 
-    zmq_setsockopt(monitor, ZMQ_RCVTIMEO, &timeout_ms, sizeof timeout_ms);
-    zmq_setsockopt(worker, ZMQ_LINGER, &linger, sizeof linger);
-    check(zmq_bind(hub, "tcp://127.0.0.1:*") == 0 &&
-        zmq_getsockopt(hub, ZMQ_LAST_ENDPOINT, endpoint, &length) == 0);
-    check(zmq_socket_monitor(worker, "inproc://events", ZMQ_EVENT_DISCONNECTED) == 0 &&
-        zmq_connect(monitor, "inproc://events") == 0 && zmq_connect(worker, endpoint) == 0);
-    for (unsigned frame = 0; frame < 4; frame++)
-        check(zmq_send(worker, head, sizeof head, frame < 3 ? ZMQ_SNDMORE : 0) >= 0);
-    check(zmq_poll(&(zmq_pollitem_t){ hub, 0, ZMQ_POLLIN, 0 }, 1, timeout_ms) == 1);
-    check(link_message_receive(hub, true, &incoming) == -1);
-    check(zmq_recv(monitor, event, sizeof event, 0) > 0);
-    zmq_close(worker);
-    zmq_close(monitor);
-    zmq_close(hub);
-    zmq_ctx_term(own);
+    for (unsigned frames = 3; frames <= 9; frames++) {
+        begin(0);
+        for (unsigned frame = 0; frame < frames; frame++)
+            check(zmq_send(ends[0].socket, head, sizeof head,
+                      frame + 1 < frames ? ZMQ_SNDMORE : 0) >= 0);
+        check(link_message_receive(ends[1].socket, false, &incoming) == 1);
+        check(link_receive(&ends[1].link, &incoming) == (frames == 3));
+        check(body_view(&incoming.header).length == (frames == 3 ? sizeof head : 0));
+        link_message_clear(&incoming);
+        end();
+    }
 }
 
 static void
@@ -170,7 +161,7 @@ malformed_frames_are_dropped_whole(void)
     static const struct {
         size_t head;
         unsigned frames;
-    } rows[] = { { 0, 1 }, { 31, 1 }, { 33, 1 }, { 31, 3 }, { 32, 4 }, { 32, 9 } };
+    } rows[] = { { 0, 1 }, { 31, 1 }, { 33, 1 }, { 31, 3 }, { 31, 9 } };
     const char bytes[64] = { 0 };
     struct link_message incoming;
 
@@ -205,7 +196,7 @@ static const struct test tests[] = {
     { "each message arrives once and in order", each_message_arrives_once_and_in_order },
     { "a gap or a repetition ends the session", a_gap_or_a_repetition_ends_the_session },
     { "malformed frames are dropped whole", malformed_frames_are_dropped_whole },
-    { "too many frames end the connection", too_many_frames_end_the_connection },
+    { "too many frames end the session", too_many_frames_end_the_session },
     { "the rate limit delays messages but no heartbeat",
         the_rate_limit_delays_messages_but_no_heartbeat },
 };

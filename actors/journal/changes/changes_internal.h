@@ -54,6 +54,9 @@ struct space_request {
 };
 
 bool space_is_short(const struct journal *, uint64_t bytes); /* for new content of this size */
+/* Refuse a stage that the primary could never hold, with CAUSE_TOO_LARGE. The base may be "". */
+enum outcome space_check_size(struct journal *, struct blocking, const struct message_stage *,
+    const char *base_path, struct report *);
 struct space_wait space_wait_begin(const struct journal *);
 /* Writes the report with SPACE_IS_GONE. */
 enum space_outlook space_check(struct journal *, struct space_request, struct space_wait *,

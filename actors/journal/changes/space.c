@@ -8,7 +8,8 @@
  *     other stages are being written                  waits: those files may leave
  *     none of these, or all these free too little     is refused, with the reason
  *
- * So clients write at the speed of the targets, and a full disk does not stop the log.
+ * So clients write at the speed of the targets, and a full disk does not stop the log. With or
+ * without redirects, a file that the primary could never hold is refused before its first byte.
  */
 
 #include "actors/journal/changes/changes_internal.h"
@@ -17,14 +18,18 @@
 #include "actors/policy/rules.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "base/names/object.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 #include <utlist.h>
 
 enum {
     RESERVE_PARTS = 8, /* of a small disk */
     RESERVE_BYTES_MAX = 64 << 20,
+    ALWAYS_FITS_BYTES = 1 << 20,
     GRACE_MS = 1000, /* between a stage and its row, no part knows of the file */
 };
 
@@ -87,6 +92,47 @@ space_check(struct journal *self, struct space_request request, struct space_wai
         }
     }
     return clock_ms() < wait->since_ms + GRACE_MS ? SPACE_MAY_COME : refuse(&obstacle, report);
+}
+
+/* ---- content that can never fit -------------------------------------------------------------- */
+
+/* Return the size of the primary's disk or of the memory; for a bucket, that of the largest object. */
+static uint64_t
+capacity_bytes(const struct journal *journal)
+{
+    const uint64_t disk_bytes = primary_space(journal).total_bytes;
+
+    if (!(journal->primary_kind->traits & IS_PERSISTENT))
+        return (uint64_t) sysconf(_SC_PHYS_PAGES) * (uint64_t) sysconf(_SC_PAGESIZE);
+    if (!(journal->primary_kind->traits & HAS_NO_NETWORK))
+        return PARTS_MAX * (UINT64_C(5) << 30);
+    return disk_bytes > 0 ? disk_bytes : UINT64_MAX; /* some FUSE mounts report no size */
+}
+
+/*
+ * A sparse file may be larger than its disk, but a
+ * request may not add more zeros than the disk has bytes: they cost the client nothing, while we
+ * would hash them for years, and then send them to the backups.
+ */
+enum outcome
+space_check_size(struct journal *self, struct blocking place, const struct message_stage *asked,
+    const char *base_path, struct report *report)
+{
+    const uint64_t size = MAX(asked->whole, asked->head);
+    const uint64_t capacity = size > ALWAYS_FITS_BYTES ? capacity_bytes(self) : UINT64_MAX;
+    struct lookup base = { .path = base_path };
+
+    if (size <= capacity)
+        return DONE;
+    if (conf_keeps_holes(&self->conf->primary)) {
+        const enum outcome outcome = base_path[0] ? blocking_lookup(place, &base, report) : DONE;
+
+        if (outcome != DONE || asked->head <= base.entry.size + capacity)
+            return outcome;
+    }
+    return report_set(report, REFUSED, CAUSE_TOO_LARGE,
+        "a file of %" PRIu64 " bytes can never fit on the primary, where the limit is %" PRIu64,
+        size, capacity);
 }
 
 /* ---- content without a stage ----------------------------------------------------------------- */

@@ -28,10 +28,8 @@
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/memory.h"
-#include "base/names/object.h"
 #include "transport/folder.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -105,47 +103,6 @@ bytes_to_come(const struct staging *self)
         MAX(written, self->journal->conf->primary.is_encrypted ? 0 : self->asked.holes);
 
     return self->asked.whole > spared && !self->is_placeholder ? self->asked.whole - spared : 0;
-}
-
-/* Return the size of the primary's disk or of the memory; for a bucket, that of the largest object. */
-static uint64_t
-capacity_bytes(const struct journal *journal)
-{
-    const uint64_t disk_bytes = primary_space(journal).total_bytes;
-
-    if (!(journal->primary_kind->traits & IS_PERSISTENT))
-        return (uint64_t) sysconf(_SC_PHYS_PAGES) * (uint64_t) sysconf(_SC_PAGESIZE);
-    if (!(journal->primary_kind->traits & HAS_NO_NETWORK))
-        return PARTS_MAX * (UINT64_C(5) << 30);
-    return disk_bytes > 0 ? disk_bytes : UINT64_MAX; /* some FUSE mounts report no size */
-}
-
-/*
- * Refuse a file that the primary could never hold. A sparse file may be larger than its disk, but a
- * request may not add more zeros than the disk has bytes: they cost the client nothing, while we
- * would hash them for years, and then send them to the backups.
- */
-static enum outcome
-check_size(struct staging *self, struct report *report)
-{
-    const uint64_t size = MAX(self->asked.whole, self->asked.head);
-    const uint64_t capacity = size > SLICE_BYTES ? capacity_bytes(self->journal) : UINT64_MAX;
-    struct lookup base = { .path = self->base };
-
-    if (size <= capacity)
-        return DONE;
-    if (conf_keeps_holes(&self->journal->conf->primary)) {
-        const enum outcome outcome =
-            self->base[0] ? blocking_lookup(self->place, &base, report) : DONE;
-
-        if (outcome != DONE || self->asked.head <= base.entry.size + capacity)
-            return outcome;
-    }
-    report_set(&self->refusal, REFUSED, CAUSE_TOO_LARGE,
-        "a file of %" PRIu64 " bytes can never fit on the primary, where the limit is %" PRIu64,
-        size, capacity);
-    *report = self->refusal;
-    return REFUSED;
 }
 
 /*
@@ -427,8 +384,11 @@ hash_if_unchecked(struct staging *self, struct report *report)
 static enum outcome
 write_stage(struct staging *self, struct report *report)
 {
-    enum outcome outcome = check_size(self, report);
+    enum outcome outcome =
+        space_check_size(self->journal, self->place, &self->asked, self->base, report);
 
+    if (outcome != DONE && report->cause == CAUSE_TOO_LARGE)
+        self->refusal = *report; /* no failure of the primary */
     if (outcome == DONE)
         outcome = await_space(self, bytes_to_come(self), report);
     if (outcome != DONE)
