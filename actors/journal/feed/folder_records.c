@@ -173,7 +173,7 @@ folder_records_drop_unwatched(struct journal *self, struct view path)
     struct bytes others = {};
 
     for (struct view rest = bytes_view(&sent->unwatched); packed_homes_next(&rest, &home);)
-        if (!path_is_under(home.path, path))
+        if (!view_equal(home.path, path) && !path_is_under(home.path, path))
             message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home }, &others);
     if (others.length < sent->unwatched.length) {
         journal_note_unwatched_copies(self->catalog, bytes_view(&others));

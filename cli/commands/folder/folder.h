@@ -5,7 +5,8 @@
  * folder - the commands for watched folders, and the parts of other commands that concern folders.
  *
  *     folder.c         folder list, watch and accept; the wait for the watchers
- *     setup.c          folder add, folder remove
+ *     setup.c          folder add
+ *     remove.c         folder remove
  *     owner.c          whom a folder's private copy belongs to
  *     space.c          what a folder needs of the primary's disk
  *     new_excludes.c   asks for --yes before new excludes remove files from a copy
@@ -35,11 +36,14 @@ enum exit_code watch_flush(struct knarr *, const char *uri, uint64_t timeout_ms)
 /* Wait while the server takes the folder's watcher for stopped, at most FOLDER_SILENCE_MS. */
 void watch_await_watcher(struct knarr *, const char *uri);
 
+#define KEY_FOLDERS KEY_KNARR ".folders"
+
 /* setup.c */
 /* Find the folder with this directory. The configuration may be NULL. */
 const struct conf_folder *watch_find_configured(const struct conf *, const char *directory);
 /* Find the folder with the same directory and URI. */
 const struct conf_folder *watch_find_same(const struct conf *, const struct conf_folder *);
+bool watch_has_loss(struct knarr *, const struct conf_folder *); /* that nobody has answered */
 /* Describe a folder's directory as its watcher will open it. False: an error is printed. */
 struct stat;
 bool watch_stat_top(const char *directory, struct stat *);

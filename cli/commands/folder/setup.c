@@ -1,5 +1,5 @@
 /*
- * setup - `knarr folder add` and `knarr folder remove` edit the folders in ov.conf.
+ * setup - `knarr folder add` adds a folder to ov.conf, or changes its settings.
  *
  *     the folder's watcher runs as       if
  *     --------------------------------   --------------------------------------------------------
@@ -25,6 +25,7 @@
 #include "cli/output/terminal.h"
 #include "cli/output/text.h"
 #include "cli/setup/revision.h"
+#include "cli/setup/risks.h"
 #include "client/mirror/copy_plan.h"
 #include "client/mirror/foreign.h"
 #include "client/tree/local.h"
@@ -39,8 +40,6 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#define KEY_FOLDERS KEY_KNARR ".folders"
 
 static int is_external, wants_copy, wants_no_copy, wants_alarm, wants_no_alarm,
     wants_shared; /* the options */
@@ -60,7 +59,9 @@ const struct poptOption folder_add_options[] = {
     { "external", 0, POPT_ARG_NONE, &is_external, 0,
         "don't let the server read the folder; you run 'knarr folder watch' yourself", NULL },
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
-        "confirm that newly excluded files are removed from the copy", NULL },
+        "confirm that newly excluded files leave the copy, or that a folder without a second copy "
+        "shares a disk with all its backups",
+        NULL },
     POPT_TABLEEND,
 };
 
@@ -578,8 +579,8 @@ revive_watcher(const struct revision *revision, const char *directory, const cha
     return code;
 }
 
-static bool
-has_loss(struct knarr *knarr, const struct conf_folder *folder)
+bool
+watch_has_loss(struct knarr *knarr, const struct conf_folder *folder)
 {
     [[gnu::cleanup(folders_fini)]] struct folders found = {};
     struct knarr_result result;
@@ -592,7 +593,7 @@ has_loss(struct knarr *knarr, const struct conf_folder *folder)
 static enum exit_code
 refuse_missing(const struct revision *revision, const struct conf_folder *folder)
 {
-    if (revision->server.knarr && has_loss(revision->server.knarr, folder))
+    if (revision->server.knarr && watch_has_loss(revision->server.knarr, folder))
         return call_failed(
             "%s is missing, and has an alarm. The status shows how to bring its files "
             "back: " CMD "knarr status" CMD_END,
@@ -687,7 +688,7 @@ add_moved(struct revision *revision, const struct conf *old, const struct conf_f
     revision_set(revision, key, json_string(directory));
     follow_owner(revision, old, before, folder->owner);
     set_choices(revision, old, before, folder->has_copy);
-    if (!revision_apply(revision))
+    if (!risks_check_revision(revision) || !revision_apply(revision))
         return;
     text_line(stdout, "The folder %s is now in %s.", before->path, directory);
     print_choice(old, directory);
@@ -765,56 +766,5 @@ run_folder_add(struct call *call)
     free(folder.directory);
     free(folder.uri);
     free(folder.owner);
-    return revision_end(&revision);
-}
-
-/* ---- folder remove --------------------------------------------------------------------------- */
-
-/* The removal would end the problem of a large loss, and so let the versions expire. */
-static enum exit_code
-check_loss(struct knarr *knarr, const struct conf_folder *folder)
-{
-    return has_loss(knarr, folder)
-        ? call_failed(
-              "%s has lost many files, whose versions would expire. To list them first: " CMD
-              "knarr folder accept %s" CMD_END,
-              folder->path, shell_word(folder->path).text)
-        : EXIT_DONE;
-}
-
-enum exit_code
-run_folder_remove(struct call *call)
-{
-    const char *word = call->arguments[0];
-    struct revision revision;
-    struct conf *old = revision_begin(&revision) ? conf_hold(revision.conf) : NULL;
-    const struct conf_folder *folder = NULL;
-    char key[sizeof KEY_FOLDERS + 24];
-
-    for (size_t i = 0; old && i < old->folder_count && !folder; i++)
-        if (watch_is_named(word, old->folders[i].path, old->folders[i].uri))
-            folder = &old->folders[i];
-    if (old && !folder)
-        revision.code =
-            call_failed("%s is not a watched folder; see " CMD "knarr folder list" CMD_END, word);
-    if (folder && revision.server.knarr)
-        revision.code = check_loss(revision.server.knarr, folder);
-    if (folder && revision.code == EXIT_DONE) {
-        snprintf(key, sizeof key, KEY_FOLDERS "[%td]", folder - old->folders);
-        revision_edit(&revision, key, NULL);
-    }
-    if (folder && revision_apply(&revision)) {
-        text_line(stdout, "Removed the folder %s. Its copy stays at %s.", folder->path,
-            folder->uri);
-        if (conf_takes_placeholders(old, folder))
-            text_advice(stdout,
-                "The folder had no second copy, so only the backups have its large files now. If "
-                "one has not reached a backup yet, only the folder itself has it. To download the "
-                "files into a new directory: " CMD "knarr get -r %s DIRECTORY" CMD_END,
-                shell_word(folder->uri).text);
-        if (folder->is_external && unit_is_available(old))
-            revision.code = unit_disable(folder->path);
-    }
-    conf_free(&old);
     return revision_end(&revision);
 }

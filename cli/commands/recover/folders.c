@@ -260,7 +260,7 @@ advise_unknown_folders(const struct recovery *self)
 
     recovery_say(self,
         "No folder is watched, because knarr cannot know your folders without the old settings. "
-        "The status names their copies. If you had any%s, create each one if it is gone, add it "
+        "If you had any%s, create each one if it is gone, add it "
         "again with its excludes, and bring back the files that it lacks:",
         has_alarms ? " others" : "");
     recovery_say(self, "    " CMD "knarr folder add DIR" CMD_END);

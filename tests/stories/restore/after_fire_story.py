@@ -10,9 +10,11 @@ import subprocess
 import pytest
 
 from support import backup, content_of, has, needs_private_mounts, needs_root, replace, until
+from support.health import expect, follow
 from support.new_machine import RESOURCES, burn, configure, copy_key, everything, joined_worker, kit_of, recover, settings_in, store_kit
 
 NOBODY = 65534
+LETTERS = "viking://resources/letters"
 
 
 def two_backups(site, **more):
@@ -122,6 +124,8 @@ def test_a_recovery_without_the_settings_says_that_no_folder_is_watched(site, so
     said = recover(site, "--dir", "files", "--port", "0", source=source)
     has(said, "No folder is watched")
     site.start()
+    if source != "survivor":  # only the catalog and the backups know which directories were copies
+        expect(site, "folder_unwatched", LETTERS)
     has(site.knarr(*re.search(r"knarr (ls .*)", said)[1].split()), "letters")
     add, restore = (command.split() + [site.path("letters")] for command in re.findall(r"knarr (.*) DIR\n", said))
     site.knarr(*add)
@@ -130,6 +134,30 @@ def test_a_recovery_without_the_settings_says_that_no_folder_is_watched(site, so
     assert content_of(site.path("letters/1")) == b"one"
     replace(site.path("letters/2"), "two")
     until(lambda: site.run("cat", "letters/2").stdout == b"two", "the folder is watched")
+    assert "folder_unwatched" not in site.knarr("status")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", [("recover",), ("promote", "--yes")], ids=["recover", "promote"])
+def test_a_copy_without_a_watcher_is_a_problem_until_its_folder_is_removed(site, command):
+    def lose_machine_and_settings(words):
+        site.in_sync()
+        burn(site)
+        shutil.rmtree(site.path("files"), ignore_errors=True)
+        site.knarr(*words, "--location", "far", "--dir", "files", "--port", "0")
+        site.start()
+
+    two_backups(site)
+    add_folder_without_a(site)
+    site.knarr("backup", "remove", "a", "--force")
+    lose_machine_and_settings(("recover",))
+    expect(site, "folder_unwatched", LETTERS)
+    lose_machine_and_settings(command)
+    follow(site, expect(site, "folder_unwatched", LETTERS), "knarr folder remove " + LETTERS)
+    site.stop(signal.SIGKILL)
+    site.start()
+    assert ("folder_unwatched" in site.knarr("status"), site.knarr("cat", "letters/1")) == (False, "one")
+    has(site.refused("folder", "remove", LETTERS), "is not a watched folder")
 
 
 # ---- the settings --------------------------------------------------------------------------------
