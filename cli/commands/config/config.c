@@ -248,7 +248,9 @@ run_config_unset(struct call *call)
 
 const struct poptOption config_set_options[] = {
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
-        "confirm that newly excluded files are removed from a folder's copy", NULL },
+        "confirm what the command has listed, such as newly excluded files that leave a folder's "
+        "copy",
+        NULL },
     POPT_TABLEEND,
 };
 

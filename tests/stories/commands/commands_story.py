@@ -172,7 +172,7 @@ def test_an_option_that_would_have_no_effect_is_an_error(site):
     for line in ("du -s -d 1", "du -h --json", "ls -h", "ls -l --json", "truncate a 1 --size 2", "status --max-lag 5", "status a --check",
                  "status --account x", "wait 5 --user x", "verify --account x", "backup retry --account x", "backup prune b1 --account x",
                  "access list --user x", "access revoke key --account x", "rm a --acks 0 --timeout 1", "cat a --at 1h --min-seq 1",
-                 "backup remove b1 --yes", "backup accept primary --yes", "backup accept primary --client-key k", "backup add w --worker --json"):
+                 "backup accept primary --yes", "backup accept primary --client-key k", "backup add w --worker --json"):
         site.refused(*line.split(), code=2)
     for line in "--config ov.conf --yes", "join LINE --versions-before 1h":
         has(site.run(*line.split(), name="knarr-worker").stderr.decode(), "usage:")

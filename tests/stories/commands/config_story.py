@@ -130,6 +130,16 @@ def test_no_command_leaves_a_folder_and_all_its_copies_on_one_disk(site):
         assert site.stop() == 0
 
 
+def test_a_folder_without_a_second_copy_does_not_move_to_its_backups_disk(site):
+    site.confirms_risks = False
+    os.mkdir(site.path("films"))
+    with Mounted(site, "usb", 16 * MIB):
+        site.configure([backup("usb", site.path("usb/knarr"), keep_days=30)])
+        site.knarr("folder", "add", "films", "--no-copy")
+        shutil.move(site.path("films"), site.path("usb/films"))
+        has(refused_as_risky(site, "folder", "add", "usb/films", site.path("films")), "all its backups")
+
+
 def test_an_unplugged_backup_is_not_taken_for_one_on_the_folders_disk(site):
     site.confirms_risks = False
     os.mkdir(site.path("films"))

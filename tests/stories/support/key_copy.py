@@ -7,6 +7,7 @@ import contextlib
 import hmac
 import json
 import os
+import re
 
 from support.files import content_of
 
@@ -19,7 +20,7 @@ def key_id(root):
 def note_tested_key(site):
     """Does nothing without encryption, or if the story has broken the settings, the key or the workspace."""
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
-        conf = json.loads(content_of(site.conf))
+        conf = json.loads(re.sub(rb"(?m)^\s*//.*", b"", content_of(site.conf)))
         if not conf["encryption"]["enabled"]:
             return
         key_file = site.path(conf["encryption"].get("local", {}).get("key_file", ".openviking/master.key"))
