@@ -134,10 +134,15 @@ note_unwatched_copies(const struct conf *conf, struct catalog *catalog,
     bytes_add(&homes, record->homes);
     if (record->head.made_ns == 0 && conf->folder_count == 0)
         catalog_rows(catalog, "/", "", INT64_MAX, add_if_top, &homes);
-    for (struct view rest = bytes_view(&homes); packed_homes_next(&rest, &home);)
+    for (struct view rest = bytes_view(&homes); packed_homes_next(&rest, &home);) {
+        AUTO_FREE char *path = view_dup(home.path);
+
         if (!is_watched(conf, home.path))
             message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home },
                 &unwatched);
+        if (record->head.made_ns == 0) /* nothing says that it was shared */
+            journal_note_privacy_mark(catalog, path, "");
+    }
     journal_note_unwatched_copies(catalog, bytes_view(&unwatched));
 }
 

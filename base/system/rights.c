@@ -493,6 +493,10 @@ rights_close_directory(int fd)
 {
     struct stat found;
 
-    if (fd >= 0 && disk->stat(fd, &found) == 0 && found.st_mode & (S_IRWXG | S_IRWXO))
-        disk->chmod(fd, found.st_mode & ALLPERMS & ~(mode_t) (S_IRWXG | S_IRWXO));
+    if (fd < 0 || disk->stat(fd, &found) != 0)
+        return;
+    const mode_t open = found.st_mode & (found.st_gid == getegid() ? S_IRWXG | S_IRWXO : S_IRWXO);
+
+    if (open != 0)
+        disk->chmod(fd, found.st_mode & ALLPERMS & ~open);
 }

@@ -69,7 +69,7 @@ bool rights_are_public(const char *path, mode_t right);
  * keeps its access only if it may write, and the others may not.
  */
 mode_t rights_private_mode(mode_t);
-/* Take all rights from the group and others, if we may. For a place that holds private files. */
+/* Close a place with private files to others, and to our own group. Another group was chosen on purpose. */
 void rights_close_directory(int fd);
 
 #endif

@@ -13,6 +13,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/feed/polls.h"
+#include "actors/journal/health/health.h"
 #include "actors/journal/rows/rows.h"
 #include "base/memory.h"
 
@@ -161,5 +162,6 @@ shared_take(struct journal *self, const struct message_shared *m, struct view fa
     if (polls_horizon(self) < horizon) /* a crash must not make us forget that a client follows */
         journal_commit_soon(self);
     rows_load(self);
+    folder_owners_follow_conf(self);
     journal_touch(self);
 }

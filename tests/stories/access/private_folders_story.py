@@ -216,6 +216,16 @@ def test_a_folder_without_the_setting_belongs_to_its_directorys_owner_until_it_i
     assert run(site, BOB, "cat", URI + "/letters/lover.txt").stdout == SECRET
 
 
+def test_a_backup_is_closed_to_the_servers_group_but_not_to_one_that_was_let_in(site):
+    household(site)
+    for group, mode in (SERVER, 0o700), (33, 0o710):
+        site.stop()
+        os.chown(site.path("a"), SERVER, group)
+        os.chmod(site.path("a"), 0o711)
+        site.start()
+        until(lambda: os.stat(site.path("a")).st_mode & 0o777 == mode, "the backup is closed")  # noqa: B023
+
+
 def test_plain_tcp_takes_only_a_shared_folder(site):
     site.configure(knarr={"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0]})
     site.start()
