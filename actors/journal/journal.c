@@ -153,6 +153,7 @@ journal_close(void *arg)
     feeds_close(self);
     inspection_close(self);
     findings_close(self);
+    bytes_free(&self->privacy_marks);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
     wal_close(&self->wal);

@@ -8,6 +8,7 @@
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/redirect/redirect.h"
+#include "actors/journal/rows/folder_owners.h"
 #include "actors/journal/scans/scans.h"
 #include "actors/journal/sessions.h"
 #include "actors/policy/rules.h"

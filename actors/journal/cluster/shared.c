@@ -13,7 +13,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/feed/polls.h"
-#include "actors/journal/health/health.h"
+#include "actors/journal/rows/folder_owners.h"
 #include "actors/journal/rows/rows.h"
 #include "base/memory.h"
 

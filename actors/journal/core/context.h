@@ -38,6 +38,9 @@ struct journal {
     uint32_t ids[BACKUPS_MAX]; /* of the backups in the catalog; stable, unlike the indexes */
     unsigned backup_count;
 
+    struct bytes privacy_marks; /* as the router has them; see rows/folder_owners.h */
+    bool has_new_marks;         /* which the backups' record of the folders lacks */
+
     /* The history. */
     uint64_t epoch; /* new for each start and each reload */
     uint64_t next_seq;

@@ -212,7 +212,6 @@ bool folder_records_settled(struct journal *, const char *path, struct bytes *pa
 void folder_records_note_settled(struct journal *, const char *path,
     const struct message_alarm *); /* or NULL */
 struct message_folder_home folder_records_home(struct journal *, const char *path);
-void folder_records_renew(struct journal *); /* the marks of the private copies have changed */
 void folder_records_note_home(struct journal *, const struct message_folder_home *);
 
 /* kits.c */

@@ -113,12 +113,6 @@ folder_records_note_home(struct journal *self, const struct message_folder_home 
     if (home->machine == old.machine && home->disk_depth == old.disk_depth)
         return;
     save_home(self->catalog, home);
-    folder_records_renew(self);
-}
-
-void
-folder_records_renew(struct journal *self)
-{
     self->feeds->folder_record.epoch = 0;
 }
 
@@ -258,10 +252,9 @@ pack_alarms(struct journal *self)
 static void
 append_owners(struct journal *self, struct bytes *homes)
 {
-    [[gnu::cleanup(bytes_free)]] struct bytes marks = journal_privacy_marks(self->catalog);
     struct privacy_mark mark;
 
-    for (struct view rest = bytes_view(&marks); privacy_next(&rest, &mark);)
+    for (struct view rest = bytes_view(&self->privacy_marks); privacy_next(&rest, &mark);)
         message_append(&(struct message){ .tag = FOLDER_OWNER,
                            .folder_owner = { view_of(mark.path), view_of(mark.owner) } },
             homes);
@@ -300,6 +293,7 @@ make_record(struct journal *self, struct view alarms, uint64_t last_ns)
     sent->packed = folder_record_pack(&record);
     sent->made_ns = record.head.made_ns;
     sent->epoch = self->epoch;
+    self->has_new_marks = false;
     catalog_note_bytes(self->catalog, NEWEST_RECORD, bytes_view(&sent->packed));
 }
 
@@ -314,7 +308,8 @@ folder_records_current(struct journal *self)
         (sent->packed.length == 0 && self->conf->folder_count == 0 && sent->unwatched.length == 0))
         return view_of("");
     alarms = pack_alarms(self);
-    if (sent->epoch != self->epoch || !view_equal(bytes_view(&alarms), last.alarms))
+    if (sent->epoch != self->epoch || self->has_new_marks ||
+        !view_equal(bytes_view(&alarms), last.alarms))
         make_record(self, bytes_view(&alarms), last.head.made_ns);
     return bytes_view(&sent->packed);
 }

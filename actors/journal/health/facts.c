@@ -127,7 +127,7 @@ collect_files(struct journal *self, struct collection *all)
     facts->folder_count = folders_facts(self, all->folders);
     facts->unwatched_alarm = folders_find_unwatched_alarm(self, all->unwatched_uri);
     facts->unwatched_copies = all->unwatched_copies = folders_list_unwatched(self);
-    if (self->health->privacy_marks.length > 0 && self->conf->secrets.length > 0 &&
+    if (self->privacy_marks.length > 0 && self->conf->secrets.length > 0 &&
         secrets_have_readers(self->conf))
         facts->secrets = self->conf->secrets.at;
     snapshots_add_facts(self, facts);

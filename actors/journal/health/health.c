@@ -17,7 +17,6 @@ journal_health_close(struct journal *self)
 {
     folders_close(self);
     assessments_free(self);
-    bytes_free(&self->health->privacy_marks);
     free(self->health);
 }
 

@@ -12,7 +12,6 @@
  *     writable.c         does the primary take writes?
  *     folders.c          watched folders: reports, orders and problems
  *     folder_baseline.c  remembers the directory and the mounts that their copy belongs to
- *     folder_owners.c    keeps their copies private
  *     folder_away.c      excuses an absent folder for its away_days
  *     folder_versions.c  finds their files of which no backup keeps versions
  *     folder_missing.c   finds their files whose content is lost
@@ -28,10 +27,6 @@ void journal_health_open(struct journal *);
 void journal_health_close(struct journal *);
 void folders_follow_conf(struct journal *); /* at a start, and with each new configuration */
 /* A healthy watcher goes on without a new comparison if the server only restarts itself. */
-void folder_owners_follow_conf(struct journal *); /* likewise, once the catalog has its keys */
-void folder_owners_follow_op(struct journal *, const struct op *); /* before the rows get it */
-/* False: a `claimant`, as in FOLDER_REPORT, is not the folder's owner. */
-bool folder_owners_note_report(struct journal *, const struct conf_folder *, struct view claimant);
 void folders_note_stop(struct journal *);
 void folders_resume(struct journal *);
 /* Return since when a watched folder lags, for OFFERED: a time, FOLDER_NEVER_CURRENT, or 0. */

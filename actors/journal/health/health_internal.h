@@ -23,7 +23,6 @@ struct journal_health {
     struct assessment *waiting; /* for the end of a test write */
     struct coverage coverage;
     struct watched_folder *folders;
-    struct bytes privacy_marks;         /* as the router has them */
     struct acceptance_answer *accepted; /* that wait for the catalog's commit */
     struct {
         uint64_t alive_until_ms;

@@ -3,8 +3,8 @@
  * and read the log.
  */
 
-#include "actors/journal/health/health.h"
 #include "actors/journal/replay/replay_internal.h"
+#include "actors/journal/rows/folder_owners.h"
 
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/cluster/node.h"

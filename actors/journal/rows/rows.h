@@ -8,6 +8,7 @@
  *     leader_rows.c  on a standby, they get the leader's numbers
  *     inspection.c   completes rows that lack a hash, or are uncertain after a failed change
  *     findings.c     the known faults of each place; see findings.h
+ *     folder_owners.c  the marks of private copies; see folder_owners.h
  *     unverified.c   the files whose right bytes only a backup may have; see unverified.h
  *     uploads.c      the parts of unfinished uploads; see uploads.h
  */

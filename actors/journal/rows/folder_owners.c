@@ -1,5 +1,5 @@
 /*
- * folder_owners - keeps the marks that make the copies of watched folders private (base/privacy.h).
+ * folder_owners - finds the owner of each folder's copy, and publishes the marks.
  *
  * A folder of ov.conf has a mark unless it is shared. The mark stays when the folder is removed, and
  * even when its copy is, because the backups still have the past. A renamed copy gets a second mark.
@@ -13,10 +13,10 @@
  *
  * Until then, only those who reach all marks reach this one.
  */
-#include "actors/journal/health/health_internal.h"
+#include "actors/journal/rows/folder_owners.h"
 
 #include "actors/journal/core/numbers.h"
-#include "actors/journal/feed/feed.h"
+#include "actors/journal/core/op.h"
 #include "base/attributes.h"
 #include "base/cleanup.h"
 #include "base/disk.h"
@@ -111,7 +111,7 @@ write_list(struct journal *self, struct view marks)
 static void
 publish(struct journal *self, bool is_start)
 {
-    struct bytes *published = &self->health->privacy_marks;
+    struct bytes *published = &self->privacy_marks;
     struct bytes marks = journal_privacy_marks(self->catalog);
     const bool has_changed = !view_equal(bytes_view(&marks), bytes_view(published));
     struct body body;
@@ -124,7 +124,7 @@ publish(struct journal *self, bool is_start)
         return;
     if (marks.length > 0 && self->primary_directory)
         rights_close_directory(*self->primary_directory);
-    folder_records_renew(self);
+    self->has_new_marks = true;
     journal_commit_soon(self);
     body_copy(&body, bytes_view(&marks));
     host_post(self->host, "router",
@@ -209,7 +209,7 @@ bool
 folder_owners_note_report(struct journal *self, const struct conf_folder *folder,
     struct view claimant)
 {
-    const char *known = owner_at(bytes_view(&self->health->privacy_marks), folder->target);
+    const char *known = owner_at(bytes_view(&self->privacy_marks), folder->target);
 
     if (!known || *known)
         return claimant.length == 0 || !known || view_is(claimant, known);
@@ -234,7 +234,7 @@ folder_owners_follow_op(struct journal *self, const struct op *op)
 
     if (op->kind != RENAME || op->leader_row.is_from_leader)
         return;
-    for (struct view rest = bytes_view(&self->health->privacy_marks); privacy_next(&rest, &mark);) {
+    for (struct view rest = bytes_view(&self->privacy_marks); privacy_next(&rest, &mark);) {
         if (strcmp(mark.path, op->path) != 0 &&
             !path_is_under(view_of(mark.path), view_of(op->path)))
             continue;

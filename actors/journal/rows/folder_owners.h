@@ -1,0 +1,14 @@
+#ifndef ACTORS_JOURNAL_ROWS_FOLDER_OWNERS_H
+#define ACTORS_JOURNAL_ROWS_FOLDER_OWNERS_H
+
+/* folder_owners - keeps the marks that make the copies of watched folders private (base/privacy.h). */
+
+#include "actors/journal/core/context.h"
+
+/* Call at a start once the catalog has its keys, with each new configuration, and after a SHARED. */
+void folder_owners_follow_conf(struct journal *);
+void folder_owners_follow_op(struct journal *, const struct op *); /* before the rows get it */
+/* False: a `claimant`, as in FOLDER_REPORT, is not the folder's owner. */
+bool folder_owners_note_report(struct journal *, const struct conf_folder *, struct view claimant);
+
+#endif
