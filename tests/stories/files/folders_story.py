@@ -951,7 +951,8 @@ def test_a_file_that_changes_during_every_attempt_is_tried_ever_more_rarely(site
     site.in_sync()
     with open(site.path("source/image" if has_events else "outside"), "r+b") as image:
         before, reached = bytes_read(), {}  # when each number of attempts was reached
-        os.pwrite(image.fileno(), bytes(size), 0)  # holes would not be read
+        os.posix_fallocate(image.fileno(), 0, size)  # holes would not be read
+        os.truncate(site.path("source/image"), size)
         churn_until(has_long_pause)
         has(check(site), "image changed while it was read")
         waiting = site.start_client("wait")
