@@ -115,7 +115,8 @@ static bool
 is_watched(const struct conf *conf, struct view copy)
 {
     for (size_t i = 0; i < conf->folder_count; i++)
-        if (path_is_under(copy, view_of(conf->folders[i].target)))
+        if (view_is(copy, conf->folders[i].target) ||
+            path_is_under(copy, view_of(conf->folders[i].target)))
             return true;
     return false;
 }

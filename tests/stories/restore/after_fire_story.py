@@ -160,6 +160,17 @@ def test_a_copy_without_a_watcher_is_a_problem_until_its_folder_is_removed(site,
     has(site.refused("folder", "remove", LETTERS), "is not a watched folder")
 
 
+@pytest.mark.slow
+def test_a_folder_of_the_recovered_settings_needs_only_one_removal(site):
+    key = two_backups(site)
+    add_folder_without_a(site)
+    burn(site)
+    recover(site, "--key", key, source="far")
+    site.knarr("folder", "remove", site.path("letters"))
+    site.start()
+    assert ("folder_unwatched" in site.knarr("status"), site.knarr("cat", "letters/1")) == (False, "one")
+
+
 # ---- the settings --------------------------------------------------------------------------------
 
 @pytest.mark.parametrize("encrypts", [True, pytest.param(False, marks=pytest.mark.slow)])

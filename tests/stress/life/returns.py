@@ -195,6 +195,9 @@ def burn_after_move(life, name, kill_at="never"):
         new.real.knarr("config", "set", "knarr.http", "false")  # other lives would want the same port
         new.real.start()
         new.real.knarr("backup", "add", "new", site.path("backup"))
+        for problem in user.problems(new):
+            if problem["code"] == "folder_unwatched":  # the folder stays with the old machine
+                new.real.knarr("folder", "remove", problem["subject"])
         heal(new)
     shutil.rmtree(site.directory)
 
