@@ -55,6 +55,7 @@ def test_knarrs_programs_do_not_pass_for_an_attached_openviking(site):
             for words in ("write", uri, "--content", "x", "--wait"), ("read", uri), ("ls",), ("health",), ("status",):
                 has(installation.run(*words, "--config", conf, program="openviking", code=2), "own client, ov")
         installation.knarr("stat", uri, code=1)
+        installation.test_key()
         for words, code in ((), 1), (("doctor",), 0):
             has(installation.run(*words, "--config", "ov.conf", program="openviking-server", code=code), "by its full path")
         assert "by its full path" not in installation.knarr("doctor")
@@ -294,6 +295,7 @@ def test_a_move_avoids_the_port_of_another_move(site):
         assert installation.s3_port != 1946 or not other_move.getsockname()
         put(installation.data + INDEX, b"more")
         installation.await_snapshot()
+        installation.test_key()
         installation.knarr("status", "--check")
         os.kill(int(subprocess.check_output(["pgrep", "-oxP", str(installation.started["knarr"]), "knarrd"])), signal.SIGKILL)
         site.conf = installation.own

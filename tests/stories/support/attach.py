@@ -85,6 +85,12 @@ class Installation(contextlib.AbstractContextManager):
     def knarr(self, *words, code=0):
         return self.run(*words, "--config", self.own, code=code)
 
+    def test_key(self):
+        """With encryption, the status fails until a drill has tested a copy of the root key."""
+        put(self.home + "/stick.key", KEY.hex().encode(), 0o644)
+        self.knarr("wait")
+        self.knarr("drill", "--key", self.home + "/stick.key")
+
     def settings(self):
         return json.loads(content_of(self.conf))
 
