@@ -937,21 +937,20 @@ def test_a_file_that_changes_during_every_attempt_is_tried_ever_more_rarely(site
             time.sleep(0.001)
 
     def has_long_pause():
-        attempts = (bytes_read() - before) // (2 * size)  # an attempt reads the file twice
+        attempts = (bytes_read() - before) // (2 * data)  # an attempt reads the file twice, but not its holes
         assert attempts < 12, "the waits do not grow"  # they double, and the eighth is long enough
         return attempts > 0 and time.monotonic() > reached.setdefault(attempts, time.monotonic()) + 10
 
     if not clocks.LIBRARIES:
         raise LeftOut("needs libfaketime")
-    size = 64 * MIB
-    make(site, {"image": b""})
+    size, data = 64 * MIB, 4 * MIB
+    make(site, {"image": b"d" * data})
     os.link(site.path("source/image"), site.path("outside"))
     serve(site, keeping(site), knarr=folder(site, external=True))
     watcher = site.start_client("folder", "watch", "source", LD_PRELOAD=clocks.LIBRARIES[0], FAKETIME="+0 x50", NO_FAKE_STAT="1")
     site.in_sync()
     with open(site.path("source/image" if has_events else "outside"), "r+b") as image:
         before, reached = bytes_read(), {}  # when each number of attempts was reached
-        os.posix_fallocate(image.fileno(), 0, size)  # holes would not be read
         os.truncate(site.path("source/image"), size)
         churn_until(has_long_pause)
         has(check(site), "image changed while it was read")
