@@ -209,11 +209,16 @@ def test_a_folder_without_the_setting_belongs_to_its_directorys_owner_until_it_i
     site.knarr("config", "set", "knarr.folders", json.dumps([{"path": folder, "uri": URI, "external": True}]))
     revision = ["GREET", 1, "story", "", "", 1, 0, 0, REVISION]
     has(request(site, BOB, revision, ["FOLDER_REPORT", 1, URI, 7, 0, "", "", 0, "", 0, 0, 0, 0, 0, 0, 0, ""]), "permission_denied")
-    watch(site, folder)
+    watcher = watch(site, folder)
     until(lambda: site.run("stat", URI + "/letters/lover.txt").returncode == 0, "the copy")
     expect_private(site)
+    site.knarr("folder", "accept", folder, "--yes")
+    site.in_sync()
+    watcher.kill()
     site.knarr("folder", "add", folder, "--shared")
     assert run(site, BOB, "cat", URI + "/letters/lover.txt").stdout == SECRET
+    site.knarr("config", "unset", "knarr.folders[0].shared")  # like a folder of 1.2, whose top has recorded its owner
+    expect_private(site)
 
 
 def test_a_backup_is_closed_to_the_servers_group_but_not_to_one_that_was_let_in(site):
