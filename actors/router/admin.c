@@ -178,7 +178,7 @@ on_prune(void *arg, struct envelope *envelope)
     const struct message_prune *m = &envelope_message(envelope)->prune;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && require_place(r, m->backup))
+    if (r && require_place(r, m->backup) && privacy_admits_query(r, envelope_message(envelope)))
         send_journal(r->router,
             &(struct message){
                 .tag = PRUNE_FILES,
@@ -193,7 +193,7 @@ on_rescued(void *arg, struct envelope *envelope)
     const struct message_rescued *m = &envelope_message(envelope)->rescued;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && require_place(r, m->backup))
+    if (r && require_place(r, m->backup) && privacy_admits_query(r, envelope_message(envelope)))
         send_journal(r->router,
             &(struct message){ .tag = RESCUED, .rescued = { r->number, m->backup, m->path } },
             NULL);
@@ -217,7 +217,8 @@ on_verify(void *arg, struct envelope *envelope)
     const struct message_verify *m = &envelope_message(envelope)->verify;
     struct request *r = request_new(arg, envelope, m->id);
 
-    if (r && (!m->skips_primary || require_backup(r, m->only)) && request_optional_path(r, m->uri))
+    if (r && (!m->skips_primary || require_backup(r, m->only)) &&
+        request_optional_path(r, m->uri) && privacy_admits_query(r, envelope_message(envelope)))
         send_journal(r->router,
             &(struct message){ .tag = VERIFY,
                 .verify = { r->number, m->run, m->work, view_of(r->path ? r->path : "/"), m->only,

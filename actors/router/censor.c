@@ -2,7 +2,7 @@
  * censor - keeps the names in a closed copy (base/privacy.h) out of the answers that are about more.
  *
  * The journal and the backups do not know who asks. So on its way to the client, an entry below a closed
- * top is dropped, and a sentence that mentions the copy or its folder gives way to a general one. Counts
+ * top is dropped, and a sentence that names one, or is about the folder, gives way to a general one. Counts
  * and the verdict stay. Listings and searches of the present never enter the copy (reader/search.c).
  */
 #include "actors/router/router_internal.h"
@@ -10,11 +10,12 @@
 #include "base/cleanup.h"
 #include "base/health/health.h"
 #include "base/health/remedy.h"
+#include "base/names/shell.h"
 #include "base/names/uri.h"
 
-#include <ctype.h>
+#include <jansson.h>
 
-#define HIDDEN "the details concern another user's private folder"
+#define HIDDEN "the details concern a private folder"
 #define ASK_ROOT "ask the folder's owner, or run " CMD "sudo knarr status" CMD_END
 
 struct censor {
@@ -22,28 +23,21 @@ struct censor {
     struct view closed;
     const char *refused_top; /* the answer is useless without its private part */
     struct bytes sums;       /* the VERSION_SUMs of the last LAG */
+    char *remedy;
     char text[REPORT_TEXT_BYTES];
 };
 
 /* ---- texts ----------------------------------------------------------------------------------- */
 
 static bool
-has_word(struct view text, const char *word)
+names_entry_of(struct view text, const char *directory)
 {
-    const size_t length = strlen(word);
+    AUTO_FREE char *below = memory_print("%s/", directory);
 
-    for (const char *at; length > 1 && text.length > 0;) {
-        at = memmem(text.at, text.length, word, length);
-        if (!at)
-            return false;
-        text = view_after(text, (size_t) (at - text.at) + length);
-        if (text.length == 0 || !isalnum((unsigned char) text.at[0]))
-            return true;
-    }
-    return false;
+    return strlen(directory) > 1 && memmem(text.at, text.length, below, strlen(below));
 }
 
-/* Return a closed top that the text mentions by its path, its URI or its folder's directory; or NULL. */
+/* Return the closed top of an entry that the text names by a path or a URI; or NULL. */
 static const char *
 mentioned_top(const struct censor *self, struct view text)
 {
@@ -53,11 +47,45 @@ mentioned_top(const struct censor *self, struct view text)
     for (struct view rest = self->closed; text.length > 0 && privacy_next(&rest, &mark);) {
         const struct conf_folder *folder = conf_folder_of(self->request->router->conf, mark.path);
 
-        if (has_word(text, mark.path + 1) || has_word(text, path_to_uri_or_path(mark.path, uri)) ||
-            (folder && has_word(text, folder->path)))
+        if (names_entry_of(text, mark.path + 1) ||
+            names_entry_of(text, path_to_uri_or_path(mark.path, uri)) ||
+            (folder && (names_entry_of(text, folder->path) || names_entry_of(text, folder->uri))))
             return mark.path;
     }
     return nullptr;
+}
+
+static const char *
+mentioned_in_json(const struct censor *self, json_t *json) // NOLINT(misc-no-recursion)
+{
+    const char *top = nullptr, *key;
+    json_t *value;
+    size_t index;
+
+    if (json_is_string(json))
+        return mentioned_top(self,
+            (struct view){ json_string_value(json), json_string_length(json) });
+    json_array_foreach(json, index, value) top = top ? top : mentioned_in_json(self, value);
+    json_object_foreach(json, key, value) top = top ? top : mentioned_in_json(self, value);
+    return top;
+}
+
+/* Return the watched folder with this URI, as ov.conf spells it; or NULL. */
+static const struct conf_folder *
+folder_at(const struct censor *self, struct view uri)
+{
+    const struct conf *conf = self->request->router->conf;
+
+    for (size_t i = 0; i < conf->folder_count; i++)
+        if (view_is(uri, conf->folders[i].uri))
+            return &conf->folders[i];
+    return nullptr;
+}
+
+static bool
+is_closed(const struct censor *self, const struct conf_folder *folder)
+{
+    return folder && privacy_top_of(self->closed, view_of(folder->target));
 }
 
 static void
@@ -110,27 +138,67 @@ censor_lag(struct censor *self, struct message_lag *lag)
     hide(self, &lag->gap, HIDDEN);
 }
 
+/* At plain TCP, root is nobody, too, and so is the folder's watcher. */
+static struct view
+remedy_for(struct censor *self, const struct conf_folder *folder)
+{
+    if (!folder || self->request->session->visitor.kind != VISITOR_NOBODY)
+        return view_of(ASK_ROOT);
+    free(self->remedy);
+    self->remedy = memory_print("a tcp:// endpoint needs \"curve_dir\" to tell users apart. Set "
+                                "that, or let every client read the folder's copy: " CMD
+                                "knarr folder add %s --shared" CMD_END,
+        shell_word(folder->path).text);
+    return view_of(self->remedy);
+}
+
+/* The texts about a folder name its files without their directories. A remedy may quote its path. */
 static void
 censor_health_item(struct censor *self, struct message_health_item *item)
 {
     const enum health_code code = health_code_find(item->code);
     const char *meaning = code < HEALTH_CODES ? health_kinds[code].meaning : "";
+    const struct conf_folder *folder = folder_at(self, item->subject);
 
-    hide(self, &item->example, "");
-    if (!mentioned_top(self, item->subject) && !mentioned_top(self, item->text)) {
-        hide(self, &item->remedy, ASK_ROOT);
+    if (folder && !is_closed(self, folder))
+        return;
+    if (folder || mentioned_top(self, item->text)) {
+        snprintf(self->text, sizeof self->text, "%.*s%s%.*s; " HIDDEN, VIEW(item->subject),
+            item->subject.length > 0 ? ": " : "", (int) strlen(meaning) - (*meaning != '\0'),
+            meaning);
+        item->text = view_of(self->text);
+    } else if (!mentioned_top(self, item->example) && !mentioned_top(self, item->remedy)) {
         return;
     }
-    snprintf(self->text, sizeof self->text, "%.*s%s%.*s; " HIDDEN, VIEW(item->subject),
-        item->subject.length > 0 ? ": " : "", (int) strlen(meaning) - (*meaning != '\0'), meaning);
-    item->text = view_of(self->text);
-    item->remedy = view_of(ASK_ROOT);
+    item->example = view_of("");
+    if (folder || (item->remedy.length > 0 && memchr(item->remedy.at, '/', item->remedy.length)))
+        item->remedy = remedy_for(self, folder);
+}
+
+static void
+censor_drill(struct censor *self, struct view text)
+{
+    json_auto_t *json = json_loadb(text.at, text.length, 0, nullptr);
+
+    self->refused_top = json ? mentioned_in_json(self, json) : mentioned_top(self, text);
+}
+
+/* A command would take the rest for all there is, and prune, rescue or repair by that list. */
+static bool
+censor_finding(struct censor *self, const struct message_finding *finding)
+{
+    const char *top = mentioned_top(self, finding->uri);
+
+    top = top ? top : mentioned_top(self, finding->path);
+    if (top && !self->request->session->is_proxy)
+        self->refused_top = top;
+    return !top;
 }
 
 static void
 censor_folder(const struct censor *self, struct message_folder *folder)
 {
-    if (!mentioned_top(self, folder->uri))
+    if (!is_closed(self, folder_at(self, folder->uri)))
         return;
     folder->trouble = view_of(folder->trouble.length > 0 ? HIDDEN : "");
     folder->held_paths = folder->lost_in = folder->left_out_paths = view_of("");
@@ -142,7 +210,7 @@ is_private_change(const struct censor *self, const struct message_entry *entry)
 {
     AUTO_FREE char *path = memory_print("%s/%.*s", self->request->path, VIEW(entry->name));
 
-    return top_above(self, view_of(path));
+    return privacy_top_of(self->closed, view_of(path)); /* with the top, which would seem empty */
 }
 
 /* Returns false if the message must go. */
@@ -154,14 +222,13 @@ censor_message(struct censor *self, struct message *m)
     switch (m->tag) {
     case ENTRY: return self->request->tag != CHANGES || !is_private_change(self, &m->entry);
     case TARGET: return !top_above(self, m->target.path);
-    case FINDING:
-        return !mentioned_top(self, m->finding.uri) && !mentioned_top(self, m->finding.path);
+    case FINDING: return censor_finding(self, &m->finding);
     case PAST_ENTRY:
         top = top_above(self, m->past_entry.path);
         if (top && self->request->lookup.needs_whole_tree)
             self->refused_top = top;
         return !top;
-    case DRILLED: self->refused_top = mentioned_top(self, m->drilled.json); break;
+    case DRILLED: censor_drill(self, m->drilled.json); break;
     case LAG: censor_lag(self, &m->lag); break;
     case HEALTH_ITEM: censor_health_item(self, &m->health_item); break;
     case FOLDER: censor_folder(self, &m->folder); break;
@@ -203,7 +270,7 @@ may_name_others(const struct request *r, const struct message *answer)
     if (answer->tag == ANSWER)
         return answer->answer.cause != CAUSE_PERMISSION_DENIED || r->tag == WAIT_SYNC;
     return answer->tag == PAGE && r->tag != STAT && r->tag != LIST && r->tag != GLOB &&
-        r->tag != GREP && r->tag != LIST_COPY && r->tag != SERVE;
+        r->tag != GREP && r->tag != LIST_COPY && r->tag != SERVE && r->tag != FOLDER_REPORT;
 }
 
 void
@@ -223,6 +290,7 @@ censor_send(struct request *r, const struct message *answer, struct body *take_b
     if (take_body)
         count = censor_body(&self, take_body);
     bytes_free(&self.sums);
+    free(self.remedy);
     if (answer->tag == ANSWER) {
         hide(&self, &censored.answer.reason, HIDDEN);
     } else if (self.refused_top) {

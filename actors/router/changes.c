@@ -324,7 +324,7 @@ on_move(void *arg, struct envelope *envelope)
         return;
     }
     if (!require_permission(r, URI_REMOVAL, m->uri, r->path) ||
-        !require_permission(r, URI_DIRECTORY, m->to, r->to))
+        !require_permission(r, URI_DIRECTORY, m->to, r->to) || !privacy_admits_move(r))
         return;
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;

@@ -18,6 +18,7 @@
 #include "base/cleanup.h"
 #include "base/names/history_scope.h"
 #include "base/names/uri.h"
+#include "transport/verify.h"
 
 /* ---- sessions -------------------------------------------------------------------------------- */
 
@@ -38,6 +39,7 @@ privacy_greet(const struct router *self, struct session *session, const struct e
     session->visitor = sender_visitor(envelope);
     session->is_local_user =
         session->visitor.kind == VISITOR_LOCAL && !privacy_reaches_all(session->visitor);
+    session->is_proxy = m->is_proxy;
     if (m->is_proxy)
         session->visitor = privacy_reaches_all(session->visitor) && m->visitor <= VISITOR_ALL
             ? (struct visitor){ (enum visitor_kind) m->visitor, (uid_t) m->local_user }
@@ -71,8 +73,9 @@ privacy_explain(const struct session *session, const char *top, struct report *r
     const char *uri = path_to_uri_or_path(top, buffer);
 
     return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
-        PRIVACY_REFUSAL "%s. Root can reach it, or share it with 'knarr folder add --shared'", uri,
-        session->visitor.kind == VISITOR_NOBODY ? ", but this request identifies no user" : "");
+        PRIVACY_REFUSAL "%s share it with 'knarr folder add --shared'", uri,
+        session->visitor.kind == VISITOR_NOBODY ? ", but this request identifies no user. Root can"
+                                                : ". Root can reach it with sudo, or");
 }
 
 static bool
@@ -108,7 +111,7 @@ may_claim(const struct request *r, struct privacy_mark mark)
 static bool
 is_register(const struct session *session, const char *path)
 {
-    const char *below_account = path + 1 + path_account(path).length;
+    const char *below_account = strchrnul(path + (*path == '/'), '/');
 
     return session->closed.length > 0 && session->is_local_user &&
         path_overlaps(view_of(below_account), view_of("/_system")) && *below_account;
@@ -161,6 +164,14 @@ admits_cursor(struct request *r, struct view after)
 }
 
 static bool
+admits_rescued(struct request *r, struct view path)
+{
+    AUTO_FREE char *text = view_dup(path);
+
+    return privacy_admits(r, path_origin(text));
+}
+
+static bool
 admits_past(struct request *r, const struct message_list_past *m)
 {
     const char *top = privacy_top_of(bytes_view(&r->session->closed), m->path);
@@ -169,13 +180,57 @@ admits_past(struct request *r, const struct message_list_past *m)
     return top && m->scope != SCOPE_PATH ? refuse(r, top) : admits_cursor(r, m->after);
 }
 
+/* Adopting a damaged file is a change, and the client has not seen those in a closed copy. */
+static bool
+admits_verify(struct request *r, const struct message_verify *m)
+{
+    struct privacy_mark mark;
+
+    for (struct view rest = bytes_view(&r->session->closed); privacy_next(&rest, &mark);)
+        if (m->work == VERIFY_ADOPT &&
+            (!r->path || path_overlaps(view_of(r->path), view_of(mark.path))))
+            return refuse(r, mark.path);
+    return true;
+}
+
+/* A renamed copy takes its mark along, and must not replace the mark on another owner's past. */
+bool
+privacy_admits_move(struct request *r)
+{
+    const struct view marks = bytes_view(&r->router->privacy_marks);
+    struct privacy_mark mark, other;
+
+    for (struct view rest = marks; privacy_next(&rest, &mark);) {
+        if (strcmp(mark.path, r->path) != 0 && !path_is_under(view_of(mark.path), view_of(r->path)))
+            continue;
+        AUTO_FREE char *moved = memory_print("%s%s", r->to, mark.path + strlen(r->path));
+
+        for (struct view others = marks; privacy_next(&others, &other);)
+            if (path_overlaps(view_of(moved), view_of(other.path)) &&
+                strcmp(mark.owner, other.owner) != 0) {
+                char uri[URI_BYTES_MAX + 1];
+                struct report report;
+
+                report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
+                    "the past of %.300s is private to another owner. Choose another name",
+                    path_to_uri_or_path(other.path, uri));
+                request_answer(r, REFUSED, &report);
+                return false;
+            }
+    }
+    return true;
+}
+
 bool
 privacy_admits_query(struct request *r, const struct message *m)
 {
     if (r->session->closed.length == 0)
         return true;
     switch (m->tag) {
+    case PRUNE:
     case LIST_CATALOG: return refuse(r, r->session->closed.at);
+    case RESCUED: return admits_rescued(r, m->rescued.path);
+    case VERIFY: return admits_verify(r, &m->verify);
     case READ_PAST: return admits_row(r, m->read_past.row);
     case LIST_PAST: return admits_past(r, &m->list_past);
     case STATUS: return admits_cursor(r, m->status.after);

@@ -58,8 +58,8 @@ resolve_target(struct conf_reader *self, const struct json_path *where, struct c
     for (size_t i = 0; i < conf->folder_count && folder->target; i++)
         if (conf->folders[i].target &&
             path_overlaps(view_of(path), view_of(conf->folders[i].target)))
-            complain(self, where, "overlaps with folders[%zu]; give each folder its own directory",
-                i);
+            complain(self, where,
+                "overlaps with the copy of folders[%zu]; give this folder another URI", i);
 }
 
 static void

@@ -17,7 +17,7 @@
 #define SECRETS_SUFFIX ".secrets"
 #define SECRETS_VARIABLE "KNARR_SECRET_"
 /* Follows "names a variable that is not set". */
-#define SECRETS_HINT " (a secret that knarr has stored needs sudo)"
+#define SECRETS_HINT " (knarr's own are in ov.conf" SECRETS_SUFFIX ", which needs sudo)"
 
 /* Return the value of such a variable as it stands between two quotes; or NULL. The caller frees it. */
 char *secrets_find(const char *conf_file, struct view name);

@@ -25,6 +25,8 @@
 #define NEXT_PAUSES "pause:"    /* and the name of a backup that the next start pauses */
 #define FOLDER_LOSSES \
     "folder:lost:" /* and a folder's path: the files of a loss that is not accepted */
+#define OPENED_COPIES \
+    "folder:opened" /* how often a private copy was shared, or got another owner */
 #define HAD_REDIRECTS \
     "redirects/earlier" /* 1: other rules have been in force since the last `config apply` */
 

@@ -40,6 +40,13 @@ struct cursor {
     uint64_t position; /* the client has the rows up to here */
 };
 
+/* A client may have been denied changes of a private copy that she can read now. */
+static uint64_t
+lineage_of(struct journal *self)
+{
+    return catalog_number(self->catalog, LINEAGE) + catalog_number(self->catalog, OPENED_COPIES);
+}
+
 struct poll {
     struct poll *prev, *next;
     struct journal *journal;
@@ -106,7 +113,7 @@ is_of_our_past(struct journal *self, const struct cursor *c)
 {
     const struct server_run *run;
 
-    if (c->lineage != catalog_number(self->catalog, LINEAGE) ||
+    if (c->lineage != lineage_of(self) ||
         MAX(c->position, c->since) > catalog_counter(self->catalog))
         return false;
     if (c->term != 0 && terms_lack(self, (struct message_acknowledged){ c->term, c->seq }))
@@ -140,7 +147,7 @@ cursor_read(struct journal *self, struct cursor *c, struct view text, struct rep
     const uint64_t head = catalog_head(self->catalog);
 
     if (text.length == 0 || view_is(text, "now")) {
-        *c = (struct cursor){ .lineage = catalog_number(self->catalog, LINEAGE),
+        *c = (struct cursor){ .lineage = lineage_of(self),
             .since = head,
             .position = text.length == 0 ? 0 : head };
         cursor_date(self, c);

@@ -56,6 +56,8 @@ note_number(struct catalog *catalog, struct privacy_mark mark, bool exists)
     AUTO_FREE char *name = memory_print(MARK "%s%s", mark.owner, mark.path);
 
     catalog_note_number(catalog, name, exists);
+    if (!exists && *mark.owner)
+        catalog_note_number(catalog, OPENED_COPIES, catalog_number(catalog, OPENED_COPIES) + 1);
 }
 
 void

@@ -15,7 +15,7 @@
  */
 static enum exit_code
 check_former_owners(const struct conf *conf, const char *target, const char *owner,
-    bool is_confirmed)
+    bool is_confirmed) /* `owner` is "" for a shared folder */
 {
     [[gnu::cleanup(bytes_free)]] struct bytes marks = {};
     struct privacy_mark mark;
@@ -25,13 +25,13 @@ check_former_owners(const struct conf *conf, const char *target, const char *own
     for (struct view rest = bytes_view(&marks); privacy_next(&rest, &mark);) {
         const bool is_above = path_is_under(view_of(target), view_of(mark.path));
 
-        if (!path_overlaps(view_of(target), view_of(mark.path)) || !*mark.owner ||
-            strcmp(mark.owner, owner) == 0 || conf_folder_of(conf, mark.path) ||
-            (is_confirmed && !is_above))
+        if (!path_overlaps(view_of(target), view_of(mark.path)) ||
+            (*owner && (!*mark.owner || strcmp(mark.owner, owner) == 0)) ||
+            conf_folder_of(conf, mark.path) || (is_confirmed && !is_above))
             continue;
         return call_failed("%s is private to %s, whose folder it was. Add another URI to the "
                            "command%s",
-            path_to_uri_or_path(mark.path, uri), mark.owner,
+            path_to_uri_or_path(mark.path, uri), *mark.owner ? mark.owner : "the user",
             is_above ? "" : ", or --yes to hand over its files and their past");
     }
     return EXIT_DONE;
@@ -61,7 +61,7 @@ folder_check_privacy(const struct conf *conf, const char *uri, const char *owner
         uri_to_path(view_of(uri), view_of(conf->default_account), view_of(conf->default_user),
             target, &ignored) != DONE)
         return EXIT_DONE;
-    return check_former_owners(conf, target, owner, is_confirmed);
+    return check_former_owners(conf, target, is_shared ? "" : owner, is_confirmed);
 }
 
 bool

@@ -165,7 +165,7 @@ is_on_this_machine(const struct folder *folder)
     return local_is_directory(parent) && !(options.has_several && was_elsewhere(folder));
 }
 
-/* A restore of several paths is the command after a fire, and must not guess. */
+/* The command after a fire must not guess. At other times, the user has chosen this very folder. */
 static bool
 has_its_disk(const struct restore_command *self)
 {
@@ -175,6 +175,12 @@ has_its_disk(const struct restore_command *self)
 
     if (!point || (options.yes && !options.has_several))
         return true;
+    if (!options.has_several && folder->state.recovered_ns == 0) {
+        call_notice(
+            "no disk is mounted at %s, so the files go to the disk that holds this directory",
+            point);
+        return true;
+    }
     call_failed("%s is not restored, because no disk is mounted at %s. Mount it, then " CMD
                 "knarr restore %s" CMD_END
                 ". If the folder has no disk of its own any more, add --yes",

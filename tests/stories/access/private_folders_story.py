@@ -191,7 +191,12 @@ def test_the_mark_outlives_the_folder_a_rename_and_a_fire(site):
     site.knarr("folder", "remove", folder)
     expect_private(site)
     has(site.refused("folder", "add", make_folder(site, "bob/docs", BOB), "--external"), "private to 1501")
+    has(site.refused("folder", "add", folder, "--external", "--shared"), "--yes")
+    site.knarr("folder", "add", site.path("bob/docs"), "mine", "--external")
+    site.knarr("folder", "remove", site.path("bob/docs"))
+    site.write("mine/a", "of bob")
     site.knarr("mv", URI, "old")
+    has(site.refused("mv", "mine", URI), "another owner")
     expect_private(site, "viking://resources/old")
     site.in_sync()
     site.stop()
@@ -215,7 +220,10 @@ def test_a_folder_without_the_setting_belongs_to_its_directorys_owner_until_it_i
     site.knarr("folder", "accept", folder, "--yes")
     site.in_sync()
     watcher.kill()
+    cursor = run(site, BOB, "changes", "viking://resources", "--json").stdout
+    assert b"docs" not in cursor
     site.knarr("folder", "add", folder, "--shared")
+    has(said(run(site, BOB, "changes", "viking://resources", "--cursor", json.loads(cursor.splitlines()[-1])["cursor"])), "expired")
     assert run(site, BOB, "cat", URI + "/letters/lover.txt").stdout == SECRET
     site.knarr("config", "unset", "knarr.folders[0].shared")  # like a folder of 1.2, whose top has recorded its owner
     expect_private(site)
@@ -231,13 +239,41 @@ def test_a_backup_is_closed_to_the_servers_group_but_not_to_one_that_was_let_in(
         until(lambda: os.stat(site.path("a")).st_mode & 0o777 == mode, "the backup is closed")  # noqa: B023
 
 
+def test_another_member_neither_prunes_nor_adopts_what_he_cannot_see(site):
+    household(site)
+    make(site, {"default/resources/docs/lover.old": b"only here"}, "a")
+    site.run("verify")
+    for words in ("backup", "prune", "a", "--yes"), ("backup", "rescue", "a"), ("verify", "--repair"):
+        done = run(site, BOB, *words)
+        assert done.returncode != 0 and "lover" not in said(done), (words, said(done))
+    for message in ["PRUNE", 1, "a"], ["VERIFY", 1, 7, 5, "", ""], ["RESCUED", 1, "a", PATH + "/lover.old"]:
+        has(request(site, BOB, ["GREET", 1, "story", "", ""], message), "permission_denied")
+    assert os.path.exists(site.path("a/default/resources/docs/lover.old"))
+
+
+def test_a_folder_whose_name_begins_like_a_private_one_is_its_own_owners(site):
+    household(site)
+    own = make_folder(site, "bob/docs-C#", BOB)  # ov.conf and the server spell its URI differently
+    site.knarr("folder", "add", own, "--external")
+    watch(site, own, BOB)
+    until(lambda: run(site, BOB, "stat", own + "/letters/lover.txt").returncode == 0, "the copy")
+    has(said(run(site, BOB, "cat", own + "/nothing")), "/nothing")
+    os.chmod(own + "/letters/lover.txt", 0)
+    with open(own + "/letters/lover.txt", "ab") as file:
+        file.write(b"!")
+    health.poll(site, lambda: "lover" in said(run(site, BOB, "status")), "he sees his unreadable file")
+    assert "lover" not in said(run(site, ANN, "status")) + said(run(site, ANN, "wait", "--timeout", "5"))
+
+
 def test_plain_tcp_takes_only_a_shared_folder(site):
     site.configure(knarr={"endpoint": "tcp://127.0.0.1:%d" % free_ports(1)[0]})
     site.start()
     make(site, FILES, "docs")
     has(site.refused("folder", "add", site.path("docs")), "--shared")
+    site.knarr("config", "set", "knarr.folders", json.dumps([{"path": site.path("docs"), "uri": URI}]))  # as after an upgrade
+    health.poll(site, lambda: "knarr folder add %s --shared" % site.path("docs") in said(site.run("status")), "the remedy")
     site.knarr("folder", "add", site.path("docs"), "--shared")
-    site.in_sync()
+    until(lambda: site.run("wait").returncode == 0, "the watcher is let in")
     assert site.run("cat", URI + "/letters/lover.txt").stdout == SECRET
 
 

@@ -235,12 +235,13 @@ def test_the_watcher_of_roots_folder_may_only_read(machine, shell):
     machine.shell("mkdir -p /srv/all/ann; echo a >/srv/all/ann/a; chown -R ann /srv/all/ann; chmod -R go= /srv/all")
     run_ok(shell, "sudo knarr folder add /srv/all all")
     until(lambda: "watching" in run_ok(shell, "knarr folder list"), "the unit watches")
-    has(machine.shell("cat /proc/$(pidof knarr)/status"), "Uid:\t0\t", "CapEff:\t%016x" % 4, "CapBnd:\t%016x" % 4)
+    has(machine.shell("cat /proc/$(pidof knarr)/status"), "Uid:\t0\t", "CapEff:\t%016x" % 12, "CapBnd:\t%016x" % 12)
     filters = [machine.shell("systemctl show --value -p SystemCallFilter " + unit).split()
                for unit in ("knarr-folder@srv-all", "knarr-worker@a")]
-    assert filters[0] == filters[1] and "read" in filters[0]
-    machine.shell("echo b >>/srv/all/ann/a")
+    assert set(filters[0]) <= set(filters[1]) - {"chmod", "fsetxattr"} and "read" in filters[0]
+    machine.shell("touch -a -d @1000000000 /srv/all/ann/a && echo b >>/srv/all/ann/a")
     until(lambda: run_ok(shell, "sudo knarr cat all/ann/a").split() == ["a", "b"], "the change arrives")
+    assert machine.shell("stat -c %X /srv/all/ann/a").strip() == "1000000000"
     run_ok(shell, "knarr wait && knarr status --check")
 
 
