@@ -52,7 +52,7 @@ def test_only_the_two_options_change_whether_a_folder_has_a_copy(site):
     assert not has_copy(site)
     has(site.knarr("folder", "add", "source", "--copy"), "gets its second copy")
     assert has_copy(site)
-    same(settings(site), {"path": site.path("source"), "uri": URI, "exclude": ["*.raw"]})
+    same(settings(site), {"path": site.path("source"), "uri": URI, "exclude": ["*.raw"], "owner": settings(site)["owner"]})
     site.knarr("folder", "add", "source", "--copy")
     has(site.knarr("folder", "add", "source", "--no-copy"), "gives up its second copy", "only the folder has it")
     same((has_copy(site), settings(site)["exclude"]), (False, ["*.raw"]))

@@ -238,6 +238,20 @@ def test_the_printed_restore_writes_nothing_into_the_mount_point_of_a_missing_di
         health.ends_ok(site)
 
 
+def test_without_a_recovery_a_folder_comes_back_even_if_its_disk_has_died(site):
+    with Mounted(site, "usb", MIB):
+        make(site, {"a": b"a"}, "usb")
+        configure(site, knarr={"folders": [{"path": site.path("usb"), "uri": uri_of("usb")}]})
+        site.start()
+        site.in_sync()
+        health.ends_ok(site)
+        site.stop()
+    site.start()
+    done = site.run("restore", site.path("usb"))
+    assert (done.returncode, content_of(site.path("usb/a"))) == (0, b"a")
+    has(done.stderr.decode(), "no disk is mounted at")
+
+
 def test_the_folder_of_another_machine_is_named_and_skipped(site):
     laptop = ["unshare", "--uts", "sh", "-c", 'hostname laptop && exec "$@"', "sh", os.path.join(site.programs, "knarr")]
     if subprocess.run([*laptop, "--version"], capture_output=True).returncode:
