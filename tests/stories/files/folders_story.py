@@ -239,7 +239,7 @@ def test_the_folders_of_ov_conf_follow_reloads_and_restarts(site):
     make(site, {"a": b"a", "b": b"b"})
     serve(site, keeping(site))
     site.configure([keeping(site)], knarr={"folders": [{"uri": URI}, {"path": "x", "uri": URI + "/x"}, {"path": "y", "uri": "y"}, 7]})
-    has(site.refused("config", "reload", code=2), "folders[0].path", "overlaps with folders[0]", "folders[2].uri", "folders[3]")
+    has(site.refused("config", "reload", code=2), "folders[0].path", "overlaps with the copy of folders[0]", "folders[2].uri", "folders[3]")
     site.configure([keeping(site)], knarr=folder(site))
     has(site.knarr("config", "reload"), "storage.agfs.knarr.folders")
     site.in_sync()

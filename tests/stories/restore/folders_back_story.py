@@ -154,6 +154,8 @@ def test_nothing_reads_a_folder_that_an_intruder_has_put_into_the_kit(site):
     has(site.knarr("restore", site.path("photos")), "is watched again")
     assert json.loads(content_of(site.conf))["storage"]["agfs"]["knarr"]["folders"] == [
         {"path": site.path("photos"), "uri": uri_of("photos"), "exclude": ["*.tmp"]}]
+    health.expect(site, "folder_unwatched", uri_of("letters"))  # the intruder has taken it out
+    site.knarr("folder", "remove", uri_of("letters"))
     health.ends_ok(site)
     site.refused("stat", "loot/secret")
 
