@@ -208,10 +208,10 @@ expand_warn_of_unset(struct conf_reader *reader, const json_t *used)
             continue;
         line += locate_offset((struct view){ rest, (size_t) (found - rest) }, SIZE_MAX) - 1;
         rest = found + 1;
-        if (view_begins(view_of(reference), "$" SECRETS_VARIABLE))
-            warn_line(reader, line, "cannot read %s from %.300s" SECRETS_SUFFIX "; try sudo",
-                reference, reader->conf->file);
-        else if (!text || strstr(text, reference))
+        if (view_begins(view_of(reference), "$" SECRETS_VARIABLE) &&
+            secrets_are_closed(reader->conf->file))
+            continue; /* a command that needs the secret asks for sudo */
+        if (!text || strstr(text, reference))
             warn_line(reader, line, "%s is not set in the environment and stays as it is written",
                 reference);
     }

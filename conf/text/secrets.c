@@ -32,6 +32,14 @@ secrets_find(const char *conf_file, struct view name)
     return literal ? memory_copy(literal + 1, strlen(literal) - 2) : nullptr;
 }
 
+bool
+secrets_are_closed(const char *conf_file)
+{
+    json_auto_t *all = conf_file ? load(conf_file) : nullptr;
+
+    return conf_file && !all && errno == EACCES;
+}
+
 char *
 secrets_inline(const char *conf_file, const char *text)
 {
@@ -143,6 +151,7 @@ secrets_hide(char **text, const struct conf *conf, const char *old_text, struct 
         report_errno(report, error, "cannot read %.300s" SECRETS_SUFFIX, conf->file);
         return REFUSED;
     }
-    drop_unused(all, *text, old_text);
+    if (*old_text) /* else a file that a recovery has replaced may need them */
+        drop_unused(all, *text, old_text);
     return store(conf, all, report);
 }

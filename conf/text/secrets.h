@@ -17,10 +17,11 @@
 #define SECRETS_SUFFIX ".secrets"
 #define SECRETS_VARIABLE "KNARR_SECRET_"
 /* Follows "names a variable that is not set". */
-#define SECRETS_HINT " (knarr's own are in ov.conf" SECRETS_SUFFIX ", which needs sudo)"
+#define SECRETS_HINT " (knarr's own are in ov.conf" SECRETS_SUFFIX ", so run the command with sudo)"
 
 /* Return the value of such a variable as it stands between two quotes; or NULL. The caller frees it. */
 char *secrets_find(const char *conf_file, struct view name);
+bool secrets_are_closed(const char *conf_file); /* their file exists, but we may not read it */
 /* Return the text with those values that we can read. The caller frees it. */
 char *secrets_inline(const char *conf_file, const char *text);
 

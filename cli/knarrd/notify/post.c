@@ -2,6 +2,7 @@
 
 #include "base/bucket/credentials.h"
 #include "base/memory.h"
+#include "conf/text/secrets.h"
 
 #include <curl/curl.h>
 #include <stdio.h>
@@ -110,7 +111,7 @@ post_notification(const struct conf *conf, enum notification kind, const char *t
 
     if (secret_is_unset(conf->notify_url))
         return report_set(report, REFUSED, CAUSE_CONFIG,
-            "notify_url names a variable that is not set");
+            "notify_url names a variable that is not set" SECRETS_HINT);
     curl = curl_easy_init();
     if (!curl)
         memory_exhausted();

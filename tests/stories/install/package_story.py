@@ -26,7 +26,7 @@ mkdir /disks; mount -t tmpfs none /disks
 
 INSTALL = """
 dpkg --purge knarr
-umount -lq /mnt/* || true
+umount -lq /mnt/* /disks/* || true
 rm -rf /var/lib/knarr /etc/knarr /etc/openviking /mnt/* /srv/* /disks/* /home/ann /home/carl /var/lib/docker /etc/.knarr
 for user in carl avahi; do userdel $user 2>/dev/null || true; done
 install -d -m 700 -o ann /home/ann
@@ -36,7 +36,10 @@ usermod -aG knarr ann
 """
 
 LOGIN = """cd; umask 022; export LC_ALL=C.UTF-8
-plug() { sudo mkdir -p /mnt/$1 /disks/$1$2 && sudo mount --bind /disks/$1$2 /mnt/$1; }
+plug() {
+    [ -d /disks/$1$2 ] || { sudo mkdir /disks/$1$2 && sudo mount -t tmpfs -o mode=755 none /disks/$1$2; }
+    sudo mkdir -p /mnt/$1 && sudo mount --bind /disks/$1$2 /mnt/$1
+}
 unplug() { sudo umount -l /mnt/$1; }
 burn() { # leaves a new installation, the disks, and the workers
     sudo systemctl kill -s KILL knarr; sudo systemctl stop knarr
@@ -67,8 +70,8 @@ status; backup retry; backup pause disk; backup resume disk; backup limit disk o
 system backend sync-status a; system backend sync-retry a; health; config reload; doctor; verify; verify --adopt; backup prune disk; backup rescue disk
 verify --repair; restore a --at 0s; drill; backup accept disk; config apply; sudo config plan /etc/openviking/ov.conf; access keygen laptop
 mkdir s3://pictures; cp a s3://pictures/a
-sudo access add app --bucket pictures; access add tool --bucket pictures; access list; access revoke tool; share s3://pictures/a
-sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; doctor --notify; sudo config unset knarr.notify_url
+sudo access add app --bucket pictures; sudo access add tool --bucket pictures; access list; access revoke tool; sudo share s3://pictures/a
+sudo config set knarr.notify_url https://ntfy.sh/YOUR-TOPIC; sudo doctor --notify; sudo config hide-secrets; sudo config unset knarr.notify_url
 sudo backup add second /mnt/second; wait; sudo promote second --yes; sudo promote former-primary --yes --old-name second
 sudo backup remove second; sudo backup prune primary --yes
 sudo backup add cloud s3://my-bucket/knarr --s3-endpoint https://s3.example.com --access-key KEY-ID <<<SECRET-KEY
@@ -180,7 +183,7 @@ def test_the_journals_lines_have_their_priority(machine, shell):
     run_ok(shell, "unplug usb; knarr write a --content a")
     logs("knarr", "warning", "backup_down")
     run_ok(shell, """sudo knarr config set knarr.folders '[{"path": "/home/ann/photos", "uri": "viking://resources/w"}]'""")
-    logs("knarr", "warning", "knarr: /home/ann/photos")
+    logs("knarr", "warning", "/home/ann/photos cannot be read")
     run_ok(shell, 'sudo knarr-worker join "$(sudo knarr backup add eu --worker --host localhost)" --dir /srv/eu')
     run_ok(shell, "knarr wait --on eu; sudo systemctl kill -s STOP knarr")
     logs("knarr-worker@eu", "warning", "server_lost")
@@ -261,7 +264,7 @@ def test_the_recipe_for_etc_keeps_members_keys_and_thieves_out(machine, shell):
     run_ok(shell, "sudo knarr access add ann >ann.key")
     until(lambda: "UNAUTHENTICATED" in machine.shell("curl -s http://127.0.0.1:1933/api/v1/system/status"), "HTTP asks for a key")
     assert readers_of("resources/etc/shadow") == {"thief"}
-    run_ok(shell, "sudo knarr folder remove /etc")  # its copy stays
+    run_ok(shell, "sudo knarr folder remove /etc && sudo knarr rm -r etc")
 
     shell.compare(next(recipe for recipe in recipes if recipe.startswith("Protect /etc")).split("A deleted directory")[0])
     until(lambda: readers_of("resources/etc/shadow") == set(), "the backup is encrypted")
