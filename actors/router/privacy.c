@@ -36,7 +36,9 @@ privacy_greet(const struct router *self, struct session *session, const struct e
 {
     const struct message_greet *m = &envelope_message(envelope)->greet;
 
-    session->visitor = sender_visitor(envelope);
+    session->visitor = view_begins(view_of(self->args->endpoint), "inproc://")
+        ? (struct visitor){ .kind = VISITOR_ALL }
+        : sender_visitor(envelope, self->conf->curve_dir || self->conf->cluster.role != AS_SINGLE);
     session->is_local_user =
         session->visitor.kind == VISITOR_LOCAL && !privacy_reaches_all(session->visitor);
     session->is_proxy = m->is_proxy;

@@ -32,13 +32,12 @@ sender_is_owner(const struct envelope *envelope)
     return *key && streq(key, curve_gateway_key()->server);
 }
 
-/* A peer without an address is a thread of this process. */
 struct visitor
-sender_visitor(const struct envelope *envelope)
+sender_visitor(const struct envelope *envelope, bool has_keys)
 {
     unsigned user;
 
-    if (*envelope_property(envelope, "User-Id") || !*sender_address(envelope))
+    if (has_keys && *envelope_property(envelope, "User-Id"))
         return (struct visitor){ .kind = VISITOR_ALL };
     if (sscanf(sender_address(envelope), "localhost:%u:", &user) == 1)
         return (struct visitor){ VISITOR_LOCAL, user };

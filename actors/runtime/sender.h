@@ -18,8 +18,11 @@ bool sender_may_be_gateway(const struct envelope *);
 /* True for root and the server's user. Over TCP, the server's own key stands for these users. */
 bool sender_is_owner(const struct envelope *);
 
-/* Return whom the kernel or a CURVE key shows the peer to be. */
-struct visitor sender_visitor(const struct envelope *);
+/*
+ * Return whom the kernel or a CURVE key shows the peer to be. Unless the server checks keys, a peer can
+ * put any User-Id into its handshake. Test: a_peer_cannot_name_itself_in_the_handshake.
+ */
+struct visitor sender_visitor(const struct envelope *, bool has_keys);
 
 /* Return an IP address, or "localhost:UID:GID:PID" at a Unix socket. */
 const char *sender_address(const struct envelope *);

@@ -142,6 +142,23 @@ def test_no_message_gets_around_the_mark(site):
     assert "dear" not in request(site, BOB, greet, ["GREP", 1, "viking://resources", "diary", 0, "0 0 0 docs/letters/lover.txt", 0, 0])
 
 
+@pytest.mark.parametrize("claim", [b"User-Id", b"Peer-Address"])
+def test_a_peer_cannot_name_itself_in_the_handshake(site, claim):
+    def field(name, value):
+        return bytes([len(name)]) + name + len(value).to_bytes(4) + value
+
+    household(site)
+    ready = b"\x05READY" + field(b"Socket-Type", b"DEALER") + field(claim, b"localhost:0:0:1")
+    messages = [msgpack.packb(message) for message in (["GREET", 1, "story", "", ""], ["READ", 1, URI + "/gone/lover.txt", 0, 99, 0, 0, 0, 0])]
+    steps = [(b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(52, b"\0"), b"READY"), (bytes([4, len(ready)]) + ready, b""),
+             (b"".join(bytes([0, len(message)]) + message for message in messages), b"private")]
+    script = (f"import socket, sys\ns = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); got = b''\nfor sent, end in {steps}:\n"
+              " s.sendall(sent)\n while end not in got and b'dear' not in got and (more := s.recv(999)): got += more\nprint(got)")
+    answers = subprocess.run(["/usr/bin/python3", "-c", script, site.endpoint().removeprefix("ipc://")], user=BOB, group=SERVER,
+                             extra_groups=[], capture_output=True, text=True, timeout=30, check=True).stdout
+    assert "permission_denied" in answers
+
+
 def test_the_status_and_the_page_name_a_private_file_only_to_its_owner(site):
     folder, _ = household(site)
     os.chmod(folder + "/letters/lover.txt", 0)
