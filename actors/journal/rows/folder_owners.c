@@ -29,6 +29,8 @@
 #include <fcntl.h>
 
 #define MARK "folder:private:" /* followed by the owner, and the path with its first slash */
+#define PUBLISHED \
+    "folders/marks" /* the list, because only the journal's thread may visit numbers */
 #define USUAL_OWNER METADATA_PREFIX "usual-owner" /* see client/tree/metadata/metadata.h */
 
 /* ---- the marks in the catalog ---------------------------------------------------------------- */
@@ -41,8 +43,8 @@ collect_mark(void *marks, const char *rest)
     privacy_append(marks, (struct privacy_mark){ .path = rest + strlen(owner), .owner = owner });
 }
 
-struct bytes
-journal_privacy_marks(struct catalog *catalog)
+static struct bytes
+read_marks(struct catalog *catalog)
 {
     struct bytes marks = {};
 
@@ -63,7 +65,7 @@ note_number(struct catalog *catalog, struct privacy_mark mark, bool exists)
 void
 journal_note_privacy_mark(struct catalog *catalog, const char *path, const char *owner)
 {
-    [[gnu::cleanup(bytes_free)]] struct bytes marks = journal_privacy_marks(catalog);
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = read_marks(catalog);
     struct privacy_mark mark;
     bool is_new = owner;
 
@@ -110,18 +112,35 @@ write_list(struct journal *self, struct view marks)
     disk->unlinkat(AT_FDCWD, file, 0);
 }
 
+struct bytes
+journal_privacy_marks(struct catalog *catalog)
+{
+    return catalog_bytes(catalog, PUBLISHED);
+}
+
+static void
+note_list(struct journal *self, struct view marks)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes old = journal_privacy_marks(self->catalog);
+
+    if (!view_equal(bytes_view(&old), marks))
+        catalog_note_bytes(self->catalog, PUBLISHED, marks.length > 0 ? marks : view_of(""));
+}
+
 static void
 publish(struct journal *self, bool is_start)
 {
     struct bytes *published = &self->privacy_marks;
-    struct bytes marks = journal_privacy_marks(self->catalog);
+    struct bytes marks = read_marks(self->catalog);
     const bool has_changed = !view_equal(bytes_view(&marks), bytes_view(published));
     struct body body;
 
     bytes_free(published);
     *published = marks;
-    if (has_changed || is_start)
+    if (has_changed || is_start) {
+        note_list(self, bytes_view(&marks));
         write_list(self, bytes_view(&marks));
+    }
     if (!has_changed)
         return;
     if (marks.length > 0 && self->primary_directory)
@@ -183,7 +202,7 @@ follow_folder(struct journal *self, struct view marks, const struct conf_folder 
 void
 folder_owners_follow_conf(struct journal *self)
 {
-    [[gnu::cleanup(bytes_free)]] struct bytes marks = journal_privacy_marks(self->catalog);
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = read_marks(self->catalog);
 
     for (size_t i = 0; i < self->conf->folder_count && self->conf->cluster.role != AS_STANDBY; i++)
         follow_folder(self, bytes_view(&marks), &self->conf->folders[i]);
