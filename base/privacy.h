@@ -17,7 +17,8 @@
  *     ALL        a key of curve_dir, or server.root_api_key   all
  *
  * The journal keeps the marks (actors/journal/health/folder_owners.c), and the router enforces them
- * (actors/router/privacy.c). Gateways and commands read a copy of the list in the workspace.
+ * (actors/router/privacy.c). A copy of the list in the workspace serves gateways and commands, and the
+ * router at its start.
  */
 
 #include "base/bytes.h"

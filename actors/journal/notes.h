@@ -70,7 +70,6 @@ void journal_note_paused(struct catalog *, const char *backup);
 
 /* ---- watched folders (actors/manifest/folder_record.h) -------------------------------------------- */
 
-struct bytes journal_privacy_marks(struct catalog *); /* for any thread. The caller frees them */
 void journal_note_privacy_mark(struct catalog *, const char *path,
     const char *owner);                               /* NULL: none */
 struct bytes journal_folder_record(struct catalog *); /* packed, or empty. The caller frees it */

@@ -12,7 +12,6 @@
  */
 #include "actors/router/router_internal.h"
 
-#include "actors/journal/notes.h"
 #include "actors/manifest/item.h"
 #include "actors/runtime/sender.h"
 #include "base/cleanup.h"
@@ -49,10 +48,12 @@ privacy_greet(const struct router *self, struct session *session, const struct e
     find_closed(self, session);
 }
 
+/* If the journal could not write the list, everything is private until its PRIVACY_MARKS arrives. */
 void
 privacy_open(struct router *self)
 {
-    self->privacy_marks = journal_privacy_marks(self->args->catalog);
+    if (!privacy_read(self->conf->workspace, &self->privacy_marks))
+        privacy_append(&self->privacy_marks, (struct privacy_mark){ .path = "/", .owner = "" });
 }
 
 void

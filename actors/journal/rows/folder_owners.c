@@ -29,8 +29,6 @@
 #include <fcntl.h>
 
 #define MARK "folder:private:" /* followed by the owner, and the path with its first slash */
-#define PUBLISHED \
-    "folders/marks" /* the list, because only the journal's thread may visit numbers */
 #define USUAL_OWNER METADATA_PREFIX "usual-owner" /* see client/tree/metadata/metadata.h */
 
 /* ---- the marks in the catalog ---------------------------------------------------------------- */
@@ -95,8 +93,8 @@ owner_at(struct view marks, const char *path)
 
 /* ---- telling the others ---------------------------------------------------------------------- */
 
-/* Gateways read files past the router, unless the list is missing. So an outdated one must go first. */
-static void
+/* Gateways read files past the router, unless the list is missing. So an outdated one must go. */
+static bool
 write_list(struct journal *self, struct view marks)
 {
     AUTO_FREE char *directory = memory_print("%s" PRIVACY_DIRECTORY, self->conf->workspace);
@@ -104,27 +102,13 @@ write_list(struct journal *self, struct view marks)
     [[gnu::cleanup(bytes_free)]] struct bytes old = {};
 
     if (privacy_read(self->conf->workspace, &old) && view_equal(bytes_view(&old), marks))
-        return;
+        return true;
     disk->mkdirat(AT_FDCWD, directory, 0700);
     if (disk_replace_file(file, marks.at, marks.length))
-        return;
+        return true;
     LOG(WARN, "marks_unsaved", "reason=%s", log_quote(strerror(errno)));
     disk->unlinkat(AT_FDCWD, file, 0);
-}
-
-struct bytes
-journal_privacy_marks(struct catalog *catalog)
-{
-    return catalog_bytes(catalog, PUBLISHED);
-}
-
-static void
-note_list(struct journal *self, struct view marks)
-{
-    [[gnu::cleanup(bytes_free)]] struct bytes old = journal_privacy_marks(self->catalog);
-
-    if (!view_equal(bytes_view(&old), marks))
-        catalog_note_bytes(self->catalog, PUBLISHED, marks.length > 0 ? marks : view_of(""));
+    return false;
 }
 
 static void
@@ -137,11 +121,9 @@ publish(struct journal *self, bool is_start)
 
     bytes_free(published);
     *published = marks;
-    if (has_changed || is_start) {
-        note_list(self, bytes_view(&marks));
-        write_list(self, bytes_view(&marks));
-    }
-    if (!has_changed)
+    if (!has_changed && !is_start)
+        return;
+    if (write_list(self, bytes_view(&marks)) && !has_changed)
         return;
     if (marks.length > 0 && self->primary_directory)
         rights_close_directory(*self->primary_directory);

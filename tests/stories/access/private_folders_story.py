@@ -246,6 +246,19 @@ def test_a_folder_without_the_setting_belongs_to_its_directorys_owner_until_it_i
     expect_private(site)
 
 
+@pytest.mark.parametrize("has_folder", [True, False])
+def test_a_list_of_marks_that_cannot_be_written_neither_opens_nor_closes_anything(site, has_folder):
+    (household if has_folder else start)(site)
+    site.write("open.txt", "for all")
+    site.stop()
+    shutil.rmtree(site.path("data/.knarr/private"))
+    make(site, {"private": b""}, "data/.knarr")
+    site.start()
+    until(lambda: run(site, BOB, "cat", "open.txt").stdout == b"for all", "the other files are open")
+    if has_folder:
+        expect_private(site)
+
+
 def test_a_backup_is_closed_to_the_servers_group_but_not_to_one_that_was_let_in(site):
     household(site)
     for group, mode in (SERVER, 0o700), (33, 0o710):
