@@ -48,11 +48,11 @@ privacy_greet(const struct router *self, struct session *session, const struct e
     find_closed(self, session);
 }
 
-/* If the journal could not write the list, everything is private until its PRIVACY_MARKS arrives. */
+/* With folders, but without the list, everything is private until PRIVACY_MARKS arrives. */
 void
 privacy_open(struct router *self)
 {
-    if (!privacy_read(self->conf->workspace, &self->privacy_marks))
+    if (!privacy_read(self->conf->workspace, &self->privacy_marks) && self->conf->folder_count > 0)
         privacy_append(&self->privacy_marks, (struct privacy_mark){ .path = "/", .owner = "" });
 }
 

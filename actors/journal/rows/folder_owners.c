@@ -123,7 +123,7 @@ publish(struct journal *self, bool is_start)
     *published = marks;
     if (!has_changed && !is_start)
         return;
-    if (write_list(self, bytes_view(&marks)) && !has_changed)
+    if ((write_list(self, bytes_view(&marks)) || self->conf->folder_count == 0) && !has_changed)
         return;
     if (marks.length > 0 && self->primary_directory)
         rights_close_directory(*self->primary_directory);
