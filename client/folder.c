@@ -30,6 +30,7 @@ folders_fini(struct folders *self)
         free(folder->held_paths);
         free(folder->lost_in);
         free(folder->baseline);
+        bytes_free(&folder->checkpoints);
         free(folder->left_out_paths);
         free_list(folder->missing);
         free_list(folder->released);
@@ -65,7 +66,8 @@ take_folder(void *context, const struct message *message, struct texts *texts)
     self->at[self->count++] = (struct folder){ *m, view_dup(m->uri), view_dup(m->directory),
         view_dup(m->trouble), view_dup(m->held_paths), view_dup(m->lost_in), view_dup(m->baseline),
         view_dup(m->left_out_paths), split_list(m->missing), split_list(m->released),
-        split_list(m->excludes), split_list(m->includes), health_code_find(m->code) };
+        split_list(m->excludes), split_list(m->includes), health_code_find(m->code), {} };
+    bytes_add(&self->at[self->count - 1].checkpoints, m->checkpoints);
     return READ_ON;
 }
 

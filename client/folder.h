@@ -29,6 +29,7 @@ struct folder {
     char **excludes;       /* patterns; ends with NULL */
     char **includes;       /* likewise */
     enum health_code code; /* of the trouble */
+    struct bytes checkpoints;
 };
 
 /* A zeroed struct is an empty list. */

@@ -1,10 +1,12 @@
 /*
- * folder_baseline - remembers which top directory and which mounts a folder's copy belongs to.
+ * folder_baseline - remembers which top directory and which mounts a folder's copy belongs to, and up to
+ * when its encrypted directories had been sent (client/mirror/watch/checkpoints.c).
  */
 
 #include "actors/journal/health/health_internal.h"
 
 #include "actors/journal/core/numbers.h"
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "transport/folder.h"
 
@@ -13,6 +15,9 @@
 
 #define BASELINE \
     "folder:baseline:" /* followed by the path of the folder's copy, and of each mount */
+
+/* With the number of recoveries, because a recovered copy may lack what had been sent. */
+#define CHECKPOINTS "folder-checkpoints:%" PRIu64 ":%s"
 
 struct baseline_lines {
     struct catalog *catalog;
@@ -73,4 +78,21 @@ folder_baseline_save(struct journal *self, const char *top, struct view lines)
     }
     journal_commit_soon(self); /* else a crash would hold the folder's next changes */
     free(text);
+}
+
+struct bytes
+folder_checkpoints(struct journal *self, const char *top)
+{
+    AUTO_FREE char *name = memory_print(CHECKPOINTS, journal_count_recoveries(self->catalog), top);
+
+    return catalog_bytes(self->catalog, name);
+}
+
+void
+folder_checkpoints_save(struct journal *self, const char *top, struct view checkpoints)
+{
+    AUTO_FREE char *name = memory_print(CHECKPOINTS, journal_count_recoveries(self->catalog), top);
+
+    catalog_note_bytes(self->catalog, name, checkpoints);
+    journal_commit_soon(self);
 }

@@ -73,6 +73,9 @@ void folder_list_missing(struct journal *, const char *top, uint64_t *after, str
 /* Append the lines of the baseline to the text. With NULL, forget them. */
 void folder_baseline_visit(struct journal *, const char *top, struct bytes *text);
 void folder_baseline_save(struct journal *, const char *top, struct view lines);
+/* As in FOLDER_REPORT. The caller frees the result, which is empty after a recovery. */
+struct bytes folder_checkpoints(struct journal *, const char *top);
+void folder_checkpoints_save(struct journal *, const char *top, struct view);
 /* Convert an identity to its stored form, and back. After a recovery, the result fits no directory. */
 uint64_t folder_bind_to_recoveries(struct catalog *, uint64_t identity);
 

@@ -1,15 +1,14 @@
 /*
  * audit - finds out whether a locked directory (locked.c) has changes that the server lacks.
  *
- * fscrypt hides names and contents, but neither sizes nor times. So we list the copy, then walk the
- * locked tree, and pair the files by these two. Something is unsent if
+ * fscrypt hides names and contents, but not inode numbers, sizes and times. We list the copy, and walk
+ * the locked tree without the entries that its checkpoint (checkpoints.c) knows as excluded. Something is
+ * unsent if
  *
- *     a file of the copy has no partner, because it was changed or removed; or
- *     a local file has none, and has changed since the watcher was last up to date.
- *
- * An excluded file has no partner either, and a browser writes its cache until the last moment. So if the
- * folder has excludes, the second rule only covers the directories that are likely to be in the copy: the
- * locked one, those in which a file has a partner, and the new ones directly in these.
+ *     an entry has changed since the checkpoint. Its ctime shows a write or a new mode, and the ctime of
+ *     its directory shows a new name or a removal; or
+ *     a file of the copy has no partner of its own with the same size and time. A write through mmap()
+ *     causes no event, so the checkpoint may have passed it.
  *
  * A home may have a million files, so each step does only a slice of one audit.
  */
@@ -26,49 +25,65 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-struct stored_file {
+struct file {
     uint64_t size, mtime_ns;
-    bool has_partner;
 };
 
 struct audit {
     struct watch_job *stored, *local; /* the directories that are still to list */
-    struct bytes files;               /* of the copy; sorted and unique once `stored` is empty */
-    uint64_t since_ns;                /* a file that has not changed since then needs no partner */
+    struct bytes stored_files, local_files;
+    struct bytes excluded; /* inode numbers, sorted */
+    uint64_t sent_ns;      /* 0: there is no checkpoint, so each entry is unsent */
     bool has_unsent;
 };
 
-static size_t
-count_files(const struct audit *self)
+static int
+by_number(const void *a, const void *b)
 {
-    return self->files.length / sizeof(struct stored_file);
-}
+    const uint64_t *one = a, *other = b;
 
-static struct stored_file *
-files_of(const struct audit *self)
-{
-    return (struct stored_file *) self->files.at;
+    return (*one > *other) - (*one < *other);
 }
 
 static int
 by_size_and_time(const void *a, const void *b)
 {
-    const struct stored_file *one = a, *other = b;
+    const struct file *one = a, *other = b;
 
-    if (one->size != other->size)
-        return one->size < other->size ? -1 : 1;
-    return (one->mtime_ns > other->mtime_ns) - (one->mtime_ns < other->mtime_ns);
+    return one->size != other->size ? by_number(&one->size, &other->size)
+                                    : by_number(&one->mtime_ns, &other->mtime_ns);
 }
 
-/* The primary's disk may have rounded the time. */
-static int
-by_partnership(const void *local, const void *stored)
+static void
+add_file(struct bytes *files, struct file file)
 {
-    const struct stored_file *one = local, *other = stored;
+    bytes_add(files, (struct view){ (const char *) &file, sizeof file });
+}
 
-    return one->size == other->size && mtime_is_near(other->mtime_ns, one->mtime_ns)
-        ? 0
-        : by_size_and_time(one, other);
+static size_t
+sort_files(struct bytes *files)
+{
+    const size_t count = files->length / sizeof(struct file);
+
+    if (count > 0)
+        qsort(files->at, count, sizeof(struct file), by_size_and_time);
+    return count;
+}
+
+/* The primary's disk may have rounded the times. */
+static bool
+pair_files(struct audit *self)
+{
+    const size_t stored_count = sort_files(&self->stored_files);
+    const size_t local_count = sort_files(&self->local_files);
+    const struct file *stored = (const void *) self->stored_files.at;
+    const struct file *local = (const void *) self->local_files.at;
+    size_t paired = 0;
+
+    for (size_t i = 0; i < local_count && paired < stored_count; i++)
+        paired += stored[paired].size == local[i].size &&
+            mtime_is_near(stored[paired].mtime_ns, local[i].mtime_ns);
+    return paired == stored_count;
 }
 
 /* ---- the copy -------------------------------------------------------------------------------- */
@@ -77,29 +92,11 @@ static void
 take_stored(void *context, const struct copy_item *stored)
 {
     struct audit *self = context;
-    const struct stored_file file = { .size = stored->size, .mtime_ns = stored->mtime_ns };
 
     if (stored->is_directory)
         job_add(&self->stored, stored->path);
     else if (!stored->is_link)
-        bytes_add(&self->files, (struct view){ (const char *) &file, sizeof file });
-}
-
-static void
-sort_files(struct audit *self)
-{
-    struct stored_file *files = files_of(self);
-    size_t kept = 1;
-
-    if (count_files(self) == 0) {
-        self->since_ns = 0; /* the directory was never copied */
-        return;
-    }
-    qsort(files, count_files(self), sizeof *files, by_size_and_time);
-    for (size_t i = 1; i < count_files(self); i++)
-        if (by_size_and_time(&files[kept - 1], &files[i]) != 0)
-            files[kept++] = files[i];
-    self->files.length = kept * sizeof *files;
+        add_file(&self->stored_files, (struct file){ stored->size, stored->mtime_ns });
 }
 
 /* False: the audit must begin again. */
@@ -110,8 +107,6 @@ list_stored(struct watcher *watcher, struct audit *self)
 
     self->has_unsent |= !is_listed;
     job_drop(&self->stored, self->stored);
-    if (!self->stored)
-        sort_files(self);
     return !watcher->plan.is_aborted;
 }
 
@@ -124,47 +119,45 @@ ns_of(struct statx_timestamp time)
 }
 
 static bool
-find_partner(struct audit *self, const struct statx *found)
+is_excluded(const struct audit *self, uint64_t inode)
 {
-    const struct stored_file local = { .size = found->stx_size,
-        .mtime_ns = ns_of(found->stx_mtime) };
-    struct stored_file *partner = count_files(self) > 0
-        ? bsearch(&local, files_of(self), count_files(self), sizeof local, by_partnership)
-        : nullptr;
-
-    if (partner)
-        partner->has_partner = true;
-    return partner != nullptr;
+    return self->excluded.length > 0 &&
+        bsearch(&inode, self->excluded.at, self->excluded.length / sizeof inode, sizeof inode,
+            by_number);
 }
 
+static bool
+look_at(DIR *stream, const char *name, struct statx *found)
+{
+    return statx(dirfd(stream), name,
+               AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC,
+               STATX_BASIC_STATS, found) == 0;
+}
+
+/* A mount is not encrypted with the directory. If the copy has its files, they lack partners. */
 static void
-read_directory(const struct watcher *watcher, struct audit *self, DIR *stream)
+read_directory(struct audit *self, DIR *stream)
 {
     const char *path = self->local->path;
-    bool is_copied = self->local->is_copied || self->since_ns == 0 || !watcher->plan.excludes;
-    bool has_new_file = false;
-    struct watch_job *new_directories = nullptr;
     struct statx found;
 
+    self->has_unsent |= !look_at(stream, "", &found) ||
+        (self->sent_ns > 0 && ns_of(found.stx_ctime) >= self->sent_ns);
     for (const char *name; (name = local_next_name(stream));) {
-        if (statx(dirfd(stream), name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT,
-                STATX_BASIC_STATS | STATX_BTIME, &found) != 0)
+        if (!look_at(stream, name, &found) || found.stx_attributes & STATX_ATTR_MOUNT_ROOT ||
+            is_excluded(self, found.stx_ino))
             continue;
         if (S_ISDIR(found.stx_mode)) {
             AUTO_FREE char *below = memory_print("%s%s%s", path, *path ? "/" : "", name);
 
             job_add(&self->local, below);
-            if (found.stx_mask & STATX_BTIME && ns_of(found.stx_btime) > self->since_ns)
-                job_add(&new_directories, below);
-        } else if (S_ISREG(found.stx_mode) && find_partner(self, &found)) {
-            is_copied = true;
         } else if (S_ISREG(found.stx_mode)) {
-            has_new_file |= ns_of(found.stx_ctime) > self->since_ns;
+            add_file(&self->local_files, (struct file){ found.stx_size, ns_of(found.stx_mtime) });
+        } else if (!S_ISLNK(found.stx_mode)) {
+            continue;
         }
+        self->has_unsent |= ns_of(found.stx_ctime) >= self->sent_ns;
     }
-    for (; new_directories; job_drop(&new_directories, new_directories))
-        job_add(&self->local, new_directories->path)->is_copied = is_copied;
-    self->has_unsent |= is_copied && has_new_file;
 }
 
 /* False: the audit must begin again. A name that was in use at the locking is scrambled only later. */
@@ -176,7 +169,7 @@ list_local(const struct watcher *watcher, struct audit *self)
     DIR *stream = fd >= 0 ? local_open_listing(fd) : nullptr;
 
     if (stream) {
-        read_directory(watcher, self, stream);
+        read_directory(self, stream);
         closedir(stream);
     }
     if (fd >= 0)
@@ -188,13 +181,16 @@ list_local(const struct watcher *watcher, struct audit *self)
 /* ---- the steps ------------------------------------------------------------------------------- */
 
 static struct audit *
-audit_new(const struct watch_job *locked)
+audit_new(const struct watcher *watcher, const struct watch_job *locked)
 {
     struct audit *self = memory_new(sizeof *self);
 
-    self->since_ns = locked->stamp;
+    self->sent_ns = checkpoints_find(watcher, locked->path, &self->excluded);
+    if (self->excluded.length > 0)
+        qsort(self->excluded.at, self->excluded.length / sizeof(uint64_t), sizeof(uint64_t),
+            by_number);
     job_add(&self->stored, locked->path);
-    job_add(&self->local, locked->path)->is_copied = true;
+    job_add(&self->local, locked->path);
     return self;
 }
 
@@ -205,19 +201,19 @@ audit_free(struct audit **self)
         return;
     jobs_clear(&(*self)->stored);
     jobs_clear(&(*self)->local);
-    bytes_free(&(*self)->files);
+    bytes_free(&(*self)->stored_files);
+    bytes_free(&(*self)->local_files);
+    bytes_free(&(*self)->excluded);
     free(*self);
     *self = nullptr;
 }
 
 /* If each file of the copy has a partner, this is the directory that the copy belongs to. */
 static void
-conclude(struct watcher *watcher, const struct audit *self, struct watch_job *locked)
+conclude(struct watcher *watcher, struct audit *self, struct watch_job *locked)
 {
     locked->is_audited = true;
-    locked->has_unsent = self->has_unsent;
-    for (size_t i = 0; i < count_files(self); i++)
-        locked->has_unsent |= !files_of(self)[i].has_partner;
+    locked->has_unsent = self->has_unsent || !pair_files(self);
     if (!locked->has_unsent)
         protection_note(watcher, locked->path, (struct protection_look){});
     watcher->report_ms = 0;
@@ -253,7 +249,7 @@ audit_step(struct watcher *watcher)
     if (!locked)
         return false;
     if (!locks->audit)
-        locks->audit = audit_new(locked);
+        locks->audit = audit_new(watcher, locked);
     self = locks->audit;
     while (self->local && is_valid && !self->has_unsent && clock_ms() < began_ms + SLICE_MS)
         is_valid = self->stored ? list_stored(watcher, self) : list_local(watcher, self);

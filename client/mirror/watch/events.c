@@ -273,8 +273,11 @@ take_named(struct watcher *self, char *path, const struct inotify_event *event, 
         self->identity = 0; /* a watched directory has become a backup */
     if (event->mask & IN_MOVED_FROM)
         follow_rename(self, path, event, end);
-    if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR))
+    if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR)) {
+        checkpoints_note_excluded(self, path, event->mask & IN_ISDIR,
+            !(event->mask & (IN_DELETE | IN_MOVED_FROM)));
         return;
+    }
     /* The files of a moved directory have no events of their own. But some of them may be held. */
     if (event->mask & IN_ISDIR && event->mask & IN_MOVED_FROM && !self->has_pool_loss)
         work_add_cleared(self, path, URGENT);
@@ -323,8 +326,12 @@ read_events(struct watcher *self)
     int waiting = 0;
     ssize_t got;
 
-    if (is_behind(self) || ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
+    if (is_behind(self))
         return;
+    self->events_read_ns = checkpoints_now_ns();
+    if (ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
+        return;
+    self->locks.changed_ns = checkpoints_now_ns();
     self->events = (struct bytes){ memory_new((size_t) waiting), 0, (size_t) waiting };
     got = read(self->inotify, self->events.at, (size_t) waiting);
     self->events.length = got > 0 ? (size_t) got : 0;

@@ -5,7 +5,7 @@
  * removed. No job touches the copy below it. Neither locking nor unlocking causes an event, so we poll
  * the outermost encrypted directories. Whether a locked one has unsent changes is up to audit.c.
  *
- * Tests: folder_locked_story.py.
+ * Tests: folder_mounts_story.py.
  */
 
 #include "base/cleanup.h"
@@ -121,7 +121,7 @@ find_encrypted(const struct watcher *self, const char *path)
 static void
 note_locked(struct watcher *self, const char *directory)
 {
-    job_add(&self->locks.locked, directory)->stamp = self->locks.followed_ns;
+    job_add(&self->locks.locked, directory);
     events_unwatch(self, directory);
     work_cancel(self, directory);
     audit_order(self, directory);
@@ -133,6 +133,7 @@ note_unlocked(struct watcher *self, struct watch_job *locked)
     audit_cancel(self, locked->path);
     job_add(&self->paths[BACKGROUND], locked->path)->is_deep = true;
     job_drop(&self->locks.locked, locked);
+    self->locks.changed_ns = checkpoints_now_ns();
     self->report_ms = 0;
 }
 
@@ -146,6 +147,7 @@ follow(struct watcher *self, struct watch_job *encrypted)
 
     if (is_locked_now && !locked)
         note_locked(self, encrypted->path);
+    encrypted->is_followed &= !is_locked_now;
     if (!is_locked_now && locked)
         note_unlocked(self, locked);
     if (fd >= 0)
@@ -177,6 +179,17 @@ locked_hides(struct watcher *self, const char *path, bool exists)
         !exists || job_covering(self->locks.encrypted, path) ? find_lock(self, path) : nullptr;
 
     return lock && strcmp(lock->path, path) != 0;
+}
+
+bool
+locked_hides_entries(const struct watcher *self, const char *directory)
+{
+    const int fd = nofollow_open(self->plan.top_fd, directory, O_PATH | O_DIRECTORY);
+    const bool hides = fd < 0 || is_locked(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return hides;
 }
 
 bool
@@ -256,4 +269,6 @@ locked_close(struct watcher *self)
         audit_cancel(self, self->locks.audits->path);
     jobs_clear(&self->locks.locked);
     jobs_clear(&self->locks.encrypted);
+    jobs_clear(&self->locks.excluded[false]);
+    jobs_clear(&self->locks.excluded[true]);
 }

@@ -716,6 +716,7 @@ list_directory(struct watcher *self, enum priority priority)
         watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
         item.is_directory) {
         events_watch(self, &item);
+        checkpoints_find_excluded(self, item.path);
         serving_admit(self, item.path);
         copy_list_differences(&self->plan, &item, take_difference,
             &(struct listing){ self, priority, self->listings[priority]->is_cleared });

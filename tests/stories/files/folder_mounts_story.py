@@ -224,7 +224,7 @@ def test_a_home_that_is_locked_at_a_boot_keeps_its_copy_and_is_followed_after_th
     with encrypted_home(site, version) as home:
         watching(site, {**MANY, **HOME, "ann/.cache/old": b"c", "ann/thesis/1.tmp": b"t"}, exclude=[".cache", "*.tmp"])
         with stopped(site):
-            make(site, {"ann/.cache/at/the/shutdown": b"c"})
+            make(site, {"ann/.cache/at/the/shutdown": b"c", "ann/thesis/1.tmp": b"rewritten"})
             assert home.lock()
         for _ in range(2):
             assert copied(site) == sorted({**MANY, **HOME})
@@ -256,6 +256,59 @@ def test_a_locked_home_with_unsent_changes_is_a_problem_until_the_login(site, na
         home.unlock()
         mirrored(site)
         ends_ok(site)
+
+
+TWINS = {"ann/twins/a": b"same", "ann/twins/b": b"same"}
+CHANGES = {
+    "rename": lambda site: rename(site, "ann/thesis/1", "ann/thesis/one"),
+    "move": lambda site: rename(site, "ann/thesis/1", "ann/twins/1"),
+    "move_into_the_cache": lambda site: rename(site, "ann/thesis/1", "ann/.cache/1"),
+    "rename_of_a_directory": lambda site: rename(site, "ann/thesis", "ann/book"),
+    "chmod": lambda site: os.chmod(site.path("source/ann/thesis/1"), 0o400),
+    "file_in_an_empty_directory": lambda site: make(site, {"ann/empty/new": b"n"}),
+    "removal_of_a_twin": lambda site: remove(site, "ann/twins/b"),
+    "third_twin": lambda site: shutil.copy2(site.path("source/ann/twins/a"), site.path("source/ann/twins/c")),
+}
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_change_that_keeps_sizes_and_times_is_a_problem_in_a_locked_home(site, change):
+    with encrypted_home(site) as home:
+        make(site, TWINS)
+        shutil.copystat(site.path("source/ann/twins/a"), site.path("source/ann/twins/b"))
+        os.mkdir(site.path("source/ann/empty"))
+        watching(site, {**HOME, "ann/.cache/old": b"c"}, exclude=[".cache"])
+        with stopped(site):
+            CHANGES[change](site)
+            assert home.lock()
+        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
+
+
+@pytest.mark.parametrize("name, code", [("ann/thesis/new", "folder_failing"), ("ann/.cache/new", "folder_locked")])
+def test_after_a_crash_a_locked_home_is_a_problem_only_with_an_unsent_file(site, name, code):
+    with encrypted_home(site) as home:
+        watching(site, HOME, exclude=[".cache"])
+        make(site, {"ann/.cache/old": b"c", "ann/thesis/3": b"chapter 3"})
+        site.knarr("wait")
+        site.knarr("folder", "accept", "source")  # answers after a commit of the catalog
+        site.stop(signal.SIGKILL)
+        make(site, {name: b"new"})
+        until(home.lock, "the watcher has ended")
+        site.start()
+        expect(site, code, URI, site.path("source/ann") + " is locked")
+
+
+def test_a_change_right_before_the_logout_is_a_problem(site):
+    with encrypted_home(site) as home:
+        make(site, HOME)
+        serve(site, keeping(site), knarr=folder(site, external=True))
+        watcher = site.start_client("folder", "watch", "source")
+        await_ok(site)
+        watcher.send_signal(signal.SIGSTOP)
+        make(site, {"ann/thesis/new": b"new"})
+        home.lock()
+        watcher.send_signal(signal.SIGCONT)
+        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
 
 
 @pytest.mark.parametrize("top", ["source", "source/ann", "source/ann/work/thesis"])
