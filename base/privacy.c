@@ -3,12 +3,11 @@
 #include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/names/path.h"
+#include "base/system/rights.h"
 
-#include <pwd.h>
 #include <stdio.h>
 #include <unistd.h>
 
-constexpr size_t RECORD_BYTES = 4096;
 constexpr size_t OWNER_BYTES_MAX = 255;
 constexpr size_t LIST_BYTES_MAX = 16 << 20;
 
@@ -49,16 +48,40 @@ privacy_top_of(struct view marks, struct view path)
     return nullptr;
 }
 
+const char *
+privacy_owner_at(struct view marks, const char *path)
+{
+    struct privacy_mark mark;
+
+    while (privacy_next(&marks, &mark))
+        if (strcmp(mark.path, path) == 0)
+            return mark.owner;
+    return nullptr;
+}
+
+struct bytes
+privacy_moved(struct view marks, const char *from, const char *to)
+{
+    struct bytes moved = {};
+    struct privacy_mark mark;
+
+    while (privacy_next(&marks, &mark)) {
+        if (strcmp(mark.path, from) != 0 && !path_is_under(view_of(mark.path), view_of(from)))
+            continue;
+        AUTO_FREE char *path = memory_print("%s%s", to, mark.path + strlen(from));
+
+        privacy_append(&moved, (struct privacy_mark){ path, mark.owner });
+    }
+    return moved;
+}
+
 char *
 privacy_owner_name(uid_t user)
 {
-    char buffer[RECORD_BYTES];
-    struct passwd record, *found = nullptr;
+    AUTO_FREE char *name = rights_user_name(user);
 
-    getpwuid_r(user, &record, buffer, sizeof buffer, &found);
-    return found && privacy_is_owner_name(view_of(found->pw_name))
-        ? memory_print("%s", found->pw_name)
-        : memory_print("%u", (unsigned) user);
+    return name && privacy_is_owner_name(view_of(name)) ? memory_print("%s", name)
+                                                        : memory_print("%u", (unsigned) user);
 }
 
 bool

@@ -16,7 +16,7 @@
  *     ADMIN      an administrator's key                       in its account
  *     ALL        a key of curve_dir, or server.root_api_key   all
  *
- * The journal keeps the marks (actors/journal/health/folder_owners.c), and the router enforces them
+ * The journal keeps the marks (actors/journal/rows/folder_owners.c), and the router enforces them
  * (actors/router/privacy.c). A copy of the list in the workspace serves gateways and commands, and the
  * router at its start.
  */
@@ -48,6 +48,10 @@ void privacy_append(struct bytes *marks, struct privacy_mark);
 bool privacy_next(struct view *marks, struct privacy_mark *); /* false at the end */
 /* Return the top of a mark at or above the path; or NULL. */
 const char *privacy_top_of(struct view marks, struct view path);
+/* Return the owner of the mark at this very path; or NULL. */
+const char *privacy_owner_at(struct view marks, const char *path);
+/* Return the marks that a rename takes along, with their new paths. The caller frees them. */
+struct bytes privacy_moved(struct view marks, const char *from, const char *to);
 
 bool privacy_reaches_all(struct visitor);
 /*

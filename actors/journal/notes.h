@@ -70,8 +70,8 @@ void journal_note_paused(struct catalog *, const char *backup);
 
 /* ---- watched folders (actors/manifest/folder_record.h) -------------------------------------------- */
 
-void journal_note_privacy_mark(struct catalog *, const char *path,
-    const char *owner);                               /* NULL: none */
+/* Each of these marks (base/privacy.h) replaces the one at its path. */
+void journal_note_privacy_marks(struct catalog *, struct view marks);
 struct bytes journal_folder_record(struct catalog *); /* packed, or empty. The caller frees it */
 /* A recovery has chosen this record. The next start raises these alarms, and ends all others. */
 void journal_note_folder_record(struct catalog *, const struct folder_record *, struct view alarms);

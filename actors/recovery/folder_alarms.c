@@ -18,6 +18,7 @@
 #include "base/names/moment.h"
 #include "base/names/path.h"
 #include "base/names/shell.h"
+#include "base/privacy.h"
 
 /* A record from before the encryption has no MAC. With --at, an intruder may have changed the key. */
 static void
@@ -129,7 +130,7 @@ static void
 note_unwatched_copies(const struct conf *conf, struct catalog *catalog,
     const struct folder_record *record)
 {
-    [[gnu::cleanup(bytes_free)]] struct bytes homes = {}, unwatched = {};
+    [[gnu::cleanup(bytes_free)]] struct bytes homes = {}, unwatched = {}, marks = {};
     struct message_folder_home home;
 
     bytes_add(&homes, record->homes);
@@ -142,8 +143,9 @@ note_unwatched_copies(const struct conf *conf, struct catalog *catalog,
             message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home },
                 &unwatched);
         if (record->head.made_ns == 0) /* nothing says that it was shared */
-            journal_note_privacy_mark(catalog, path, "");
+            privacy_append(&marks, (struct privacy_mark){ path, "" });
     }
+    journal_note_privacy_marks(catalog, bytes_view(&marks));
     journal_note_unwatched_copies(catalog, bytes_view(&unwatched));
 }
 

@@ -6,6 +6,8 @@
  *     a listing                            is refused           is refused when it would enter the top
  *     a search, the feed, deleted files    is refused           leaves the copy out
  *     a change                             is refused           is refused if it takes the top along
+ *     a prune of versions, an adoption     is refused           is refused
+ *     a prune of a backup                  -                    is refused while any top is closed
  *
  * Below the top, every request is refused, whether its path exists or not. A listing never shows the top
  * as empty, because a program that syncs would remove its own copies of the files.
@@ -201,15 +203,12 @@ bool
 privacy_admits_move(struct request *r)
 {
     const struct view marks = bytes_view(&r->router->privacy_marks);
+    [[gnu::cleanup(bytes_free)]] struct bytes moved = privacy_moved(marks, r->path, r->to);
     struct privacy_mark mark, other;
 
-    for (struct view rest = marks; privacy_next(&rest, &mark);) {
-        if (strcmp(mark.path, r->path) != 0 && !path_is_under(view_of(mark.path), view_of(r->path)))
-            continue;
-        AUTO_FREE char *moved = memory_print("%s%s", r->to, mark.path + strlen(r->path));
-
+    for (struct view rest = bytes_view(&moved); privacy_next(&rest, &mark);) {
         for (struct view others = marks; privacy_next(&others, &other);)
-            if (path_overlaps(view_of(moved), view_of(other.path)) &&
+            if (path_overlaps(view_of(mark.path), view_of(other.path)) &&
                 strcmp(mark.owner, other.owner) != 0) {
                 char uri[URI_BYTES_MAX + 1];
                 struct report report;

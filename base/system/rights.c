@@ -1,5 +1,7 @@
 #include "base/system/rights.h"
+#include "base/cleanup.h"
 #include "base/disk.h"
+#include "base/memory.h"
 
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
@@ -59,14 +61,22 @@ name_or_number(const char *text, unsigned number)
     return name;
 }
 
-static struct name
-user_name(uid_t uid)
+char *
+rights_user_name(uid_t uid)
 {
     char buffer[RECORD_BYTES];
     struct passwd record, *found = NULL;
 
     getpwuid_r(uid, &record, buffer, sizeof buffer, &found);
-    return name_or_number(found ? found->pw_name : NULL, uid);
+    return found ? memory_print("%s", found->pw_name) : NULL;
+}
+
+static struct name
+user_name(uid_t uid)
+{
+    AUTO_FREE char *text = rights_user_name(uid);
+
+    return name_or_number(text, uid);
 }
 
 static struct name

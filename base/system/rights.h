@@ -25,6 +25,9 @@ enum { ADVICE_BYTES = 320 };
     "change its permissions at the source of the read-only mount. For a Kubernetes secret, set " \
     "defaultMode to 0440, and give the pod an fsGroup"
 
+/* Ask the system for a user's name, which the caller frees. NULL: she has none. */
+char *rights_user_name(uid_t);
+
 struct advice {
     char text[ADVICE_BYTES]; /* follows the text of strerror(); or "" */
 };

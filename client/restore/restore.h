@@ -30,9 +30,9 @@
  */
 
 #include "base/names/uri.h"
+#include "base/system/principal.h"
 #include "client/backups/earlier.h"
 #include "client/folder.h"
-#include "client/tree/metadata/principal.h"
 
 enum restore_event_kind {
     /* What has become of a path, or in a dry run, what would. */

@@ -162,6 +162,6 @@ shared_take(struct journal *self, const struct message_shared *m, struct view fa
     if (polls_horizon(self) < horizon) /* a crash must not make us forget that a client follows */
         journal_commit_soon(self);
     rows_load(self);
-    folder_owners_follow_conf(self);
+    folder_owners_follow_leader(self);
     journal_touch(self);
 }

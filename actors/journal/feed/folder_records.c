@@ -45,6 +45,21 @@ save_home(struct catalog *catalog, const struct message_folder_home *home)
     catalog_note_number(catalog, disk, home->disk_depth);
 }
 
+/* Return the FOLDER_OWNERs as a list of marks. The caller frees it. */
+static struct bytes
+marks_of(struct view homes)
+{
+    struct message_folder_owner owner;
+    struct bytes marks = {};
+
+    while (packed_owners_next(&homes, &owner)) {
+        AUTO_FREE char *path = view_dup(owner.path), *name = view_dup(owner.owner);
+
+        privacy_append(&marks, (struct privacy_mark){ path, name });
+    }
+    return marks;
+}
+
 /* ---- for a recovery ------------------------------------------------------------------------ */
 
 struct bytes
@@ -64,17 +79,13 @@ journal_note_folder_record(struct catalog *catalog, const struct folder_record *
     struct view alarms)
 {
     [[gnu::cleanup(bytes_free)]] struct bytes packed = folder_record_pack(record);
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = marks_of(record->homes);
     struct view homes = record->homes;
     struct message_folder_home home;
-    struct message_folder_owner owner;
 
     while (packed_homes_next(&homes, &home))
         save_home(catalog, &home);
-    while (packed_owners_next(&homes, &owner)) {
-        AUTO_FREE char *path = view_dup(owner.path), *name = view_dup(owner.owner);
-
-        journal_note_privacy_mark(catalog, path, name);
-    }
+    journal_note_privacy_marks(catalog, bytes_view(&marks));
     catalog_note_bytes(catalog, NEWEST_RECORD, bytes_view(&packed));
     catalog_note_bytes(catalog, UNCLAIMED, alarms);
     catalog_note_number(catalog, IS_RECOVERED, true);

@@ -21,8 +21,8 @@
 #include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/log.h"
-#include "base/names/percent.h"
 #include "base/privacy.h"
+#include "base/system/principal.h"
 #include "base/system/rights.h"
 
 #include <errno.h>
@@ -60,35 +60,27 @@ note_number(struct catalog *catalog, struct privacy_mark mark, bool exists)
         catalog_note_number(catalog, OPENED_COPIES, catalog_number(catalog, OPENED_COPIES) + 1);
 }
 
-void
-journal_note_privacy_mark(struct catalog *catalog, const char *path, const char *owner)
+/* Replace the mark that `known` has at this path. Without an owner, only remove it. */
+static void
+replace_mark(struct catalog *catalog, struct view known, const char *path, const char *owner)
 {
-    [[gnu::cleanup(bytes_free)]] struct bytes marks = read_marks(catalog);
     struct privacy_mark mark;
-    bool is_new = owner;
 
-    for (struct view rest = bytes_view(&marks); privacy_next(&rest, &mark);) {
-        if (strcmp(mark.path, path) != 0)
-            continue;
-        if (owner && strcmp(mark.owner, owner) == 0)
-            is_new = false;
-        else
+    while (privacy_next(&known, &mark))
+        if (strcmp(mark.path, path) == 0 && (!owner || strcmp(mark.owner, owner) != 0))
             note_number(catalog, mark, false);
-    }
-    if (is_new)
+    if (owner)
         note_number(catalog, (struct privacy_mark){ path, owner }, true);
 }
 
-/* Return the owner of the mark at this very path; or NULL. */
-static const char *
-owner_at(struct view marks, const char *path)
+void
+journal_note_privacy_marks(struct catalog *catalog, struct view marks)
 {
+    [[gnu::cleanup(bytes_free)]] struct bytes known = read_marks(catalog);
     struct privacy_mark mark;
 
     while (privacy_next(&marks, &mark))
-        if (strcmp(mark.path, path) == 0)
-            return mark.owner;
-    return nullptr;
+        replace_mark(catalog, bytes_view(&known), mark.path, mark.owner);
 }
 
 /* ---- telling the others ---------------------------------------------------------------------- */
@@ -145,15 +137,12 @@ recorded_owner(struct journal *self, const char *top)
     if (!catalog_row_get(self->catalog, top, &row))
         return nullptr;
     AUTO_FREE char *lines = view_dup(row.attributes);
-    const struct view value = attributes_get(lines, USUAL_OWNER);
-    const char *name = value.at ? memchr(value.at, '(', value.length) : nullptr;
-    char *owner = name ? memory_copy(name + 1, strcspn(name + 1, ")\n")) : view_dup(value);
+    struct principal owner;
 
-    percent_decode(owner);
-    if (privacy_is_owner_name(view_of(owner)))
-        return owner;
-    free(owner);
-    return nullptr;
+    if (!principal_parse(&owner, attributes_get(lines, USUAL_OWNER)))
+        return nullptr;
+    return privacy_is_owner_name(view_of(owner.name)) ? memory_print("%s", owner.name)
+                                                      : memory_print("%u", (unsigned) owner.id);
 }
 
 /* Older marks within the copy would shut its watcher out. */
@@ -170,14 +159,14 @@ drop_marks_below(struct journal *self, struct view marks, const char *top)
 static void
 follow_folder(struct journal *self, struct view marks, const struct conf_folder *folder)
 {
-    const char *known = folder->owner ? folder->owner : owner_at(marks, folder->target);
+    const char *known = folder->owner ? folder->owner : privacy_owner_at(marks, folder->target);
     AUTO_FREE char *recorded = known && *known ? nullptr : recorded_owner(self, folder->target);
 
     drop_marks_below(self, marks, folder->target);
     if (folder->is_shared)
-        journal_note_privacy_mark(self->catalog, folder->target, nullptr);
+        replace_mark(self->catalog, marks, folder->target, nullptr);
     else
-        journal_note_privacy_mark(self->catalog, folder->target,
+        replace_mark(self->catalog, marks, folder->target,
             recorded ? recorded : (known ? known : ""));
 }
 
@@ -189,6 +178,12 @@ folder_owners_follow_conf(struct journal *self)
     for (size_t i = 0; i < self->conf->folder_count && self->conf->cluster.role != AS_STANDBY; i++)
         follow_folder(self, bytes_view(&marks), &self->conf->folders[i]);
     publish(self, true);
+}
+
+void
+folder_owners_follow_leader(struct journal *self)
+{
+    publish(self, false);
 }
 
 /* A closed home hides its directories from us, so its owner counts for them. */
@@ -212,7 +207,7 @@ bool
 folder_owners_note_report(struct journal *self, const struct conf_folder *folder,
     struct view claimant)
 {
-    const char *known = owner_at(bytes_view(&self->privacy_marks), folder->target);
+    const char *known = privacy_owner_at(bytes_view(&self->privacy_marks), folder->target);
 
     if (!known || *known)
         return claimant.length == 0 || !known || view_is(claimant, known);
@@ -223,7 +218,7 @@ folder_owners_note_report(struct journal *self, const struct conf_folder *folder
             owns_directory(folder->path, claimant)))
         owner = view_dup(claimant);
     if (owner) {
-        journal_note_privacy_mark(self->catalog, folder->target, owner);
+        replace_mark(self->catalog, bytes_view(&self->privacy_marks), folder->target, owner);
         publish(self, false);
     }
     return claimant.length == 0 || (owner && view_is(claimant, owner));
@@ -232,20 +227,13 @@ folder_owners_note_report(struct journal *self, const struct conf_folder *folder
 void
 folder_owners_follow_op(struct journal *self, const struct op *op)
 {
-    struct privacy_mark mark;
-    bool has_moved = false;
-
     if (op->kind != RENAME || op->leader_row.is_from_leader)
         return;
-    for (struct view rest = bytes_view(&self->privacy_marks); privacy_next(&rest, &mark);) {
-        if (strcmp(mark.path, op->path) != 0 &&
-            !path_is_under(view_of(mark.path), view_of(op->path)))
-            continue;
-        AUTO_FREE char *moved = memory_print("%s%s", op->to, mark.path + strlen(op->path));
+    [[gnu::cleanup(bytes_free)]] struct bytes moved =
+        privacy_moved(bytes_view(&self->privacy_marks), op->path, op->to);
 
-        journal_note_privacy_mark(self->catalog, moved, mark.owner);
-        has_moved = true;
-    }
-    if (has_moved)
-        publish(self, false);
+    if (moved.length == 0)
+        return;
+    journal_note_privacy_marks(self->catalog, bytes_view(&moved));
+    publish(self, false);
 }

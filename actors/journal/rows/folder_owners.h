@@ -5,8 +5,9 @@
 
 #include "actors/journal/core/context.h"
 
-/* Call at a start once the catalog has its keys, with each new configuration, and after a SHARED. */
+/* Call at a start once the catalog has its keys, and with each new configuration. */
 void folder_owners_follow_conf(struct journal *);
+void folder_owners_follow_leader(struct journal *); /* after a SHARED */
 void folder_owners_follow_op(struct journal *, const struct op *); /* before the rows get it */
 /* False: a `claimant`, as in FOLDER_REPORT, is not the folder's owner. */
 bool folder_owners_note_report(struct journal *, const struct conf_folder *, struct view claimant);

@@ -68,15 +68,13 @@ bool
 folder_has_other_owner(const struct conf *conf, const struct conf_folder *folder, const char *owner)
 {
     [[gnu::cleanup(bytes_free)]] struct bytes marks = {};
-    struct privacy_mark mark;
 
     if (folder->is_shared || !owner)
         return false;
     if (folder->owner)
         return strcmp(folder->owner, owner) != 0;
     privacy_read(conf->workspace, &marks);
-    for (struct view rest = bytes_view(&marks); privacy_next(&rest, &mark);)
-        if (strcmp(mark.path, folder->target) == 0)
-            return *mark.owner && strcmp(mark.owner, owner) != 0;
-    return false;
+    const char *known = privacy_owner_at(bytes_view(&marks), folder->target);
+
+    return known && *known && strcmp(known, owner) != 0;
 }

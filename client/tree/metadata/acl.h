@@ -11,7 +11,7 @@
  * Whoever copies only that mode opens the file to the whole group; see acl_narrow().
  */
 
-#include "client/tree/metadata/principal.h"
+#include "base/system/principal.h"
 
 #include <linux/posix_acl.h>
 #include <sys/types.h>

@@ -1,4 +1,4 @@
-#include "client/tree/metadata/principal.h"
+#include "base/system/principal.h"
 
 #include "base/names/percent.h"
 #include "base/system/thread.h"

@@ -1,5 +1,5 @@
-#ifndef CLIENT_TREE_METADATA_PRINCIPAL_H
-#define CLIENT_TREE_METADATA_PRINCIPAL_H
+#ifndef BASE_SYSTEM_PRINCIPAL_H
+#define BASE_SYSTEM_PRINCIPAL_H
 
 /*
  * principal - a user or a group, with its number and its name. In a row it is written as id(1)
