@@ -206,6 +206,7 @@ static const struct handler handlers[] = {
     { INSPECTED, on_inspected },
     { PROGRESS, on_progress },
     { FOLLOW, on_follow },
+    { STORED_FOLDERS, on_stored_folders },
     { RESEND, on_resend },
     { AWAIT, on_await },
     { CHANGES, on_poll },

@@ -9,7 +9,7 @@
  *               PRUNE_FILES RESCUED SET_ASIDE
  *               LIST_PAST CHANGES PROGRAM_REFUSED     from the router
  *               STAGE DATA UNSTAGE PRUNE_VERSIONS     from the router
- *               FOLLOW PROGRESS RESEND                from the backups
+ *               FOLLOW PROGRESS RESEND STORED_FOLDERS from the backups
  *               LOCATE INSPECTED, content             from the reader
  *               PAGE_RESPONSE                         from the verifier
  *               WORKER_CONNECTED                      from the hub

@@ -56,10 +56,23 @@ on_follow(void *arg, struct envelope *envelope)
         leader_take_follow(self, b, m);
         return;
     }
-    if (feed_note_place(self, b, m->place))
+    const bool is_other_disk = feed_note_place(self, b, m->place);
+
+    if (is_other_disk)
         holders_change_disk(self, b);
+    folder_records_meet(self, b, body_view(envelope_body(envelope)), is_other_disk);
     feed_begin_session(self, b, m);
     feed_examine_disk(self, b, m);
+}
+
+void
+on_stored_folders(void *arg, struct envelope *envelope)
+{
+    const struct message_stored_folders *m = &envelope_message(envelope)->stored_folders;
+    unsigned b;
+
+    if (feed_find(arg, m->backup, m->session, &b))
+        folder_records_meet(arg, b, body_view(envelope_body(envelope)), false);
 }
 
 /* ---- reports --------------------------------------------------------------------------------- */

@@ -17,6 +17,7 @@
 void session_restart(struct journal *, unsigned backup);
 void on_worker_connected(void *, struct envelope *);
 void on_follow(void *, struct envelope *);
+void on_stored_folders(void *, struct envelope *);
 void on_progress(void *, struct envelope *);
 void on_set_limit(void *, struct envelope *);
 void on_retry_paths(void *, struct envelope *);

@@ -745,7 +745,7 @@ assess_unwatched_copies(const char *uris, struct health *health)
 
     for (char *rest = lines, *uri; (uri = strsep(&rest, "\n")) && *uri;)
         add(health, HEALTH_FOLDER_UNWATCHED, uri, nullptr,
-            "%.1000s is the copy of a folder that has not been watched since the recovery", uri);
+            "%.1000s is the copy of a folder that is no longer watched", uri);
 }
 
 static void

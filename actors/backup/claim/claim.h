@@ -74,6 +74,11 @@ uint64_t kit_work(struct backup *); /* returns the next due time */
 
 /* folder_file.c */
 void folder_file_take(struct backup *, struct view record); /* the body of a TUNE */
+/* Read the record that the place has now. `record` is empty if it has none, or only a damaged one. */
+enum outcome folder_file_read(struct backup *, struct fiber *, struct body *record,
+    struct report *);
+/* Show the record of a closed place to a journal that wants it, and wait until it has the marks. */
+enum outcome folder_file_show(struct backup *, struct fiber *, struct report *);
 bool folder_file_is_due(const struct backup *);
 /* Call in each round, before its segment. A full place, or one that refuses the file, is no failure. */
 enum outcome folder_file_store(struct backup *, struct blocking, struct report *);

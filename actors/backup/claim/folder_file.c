@@ -9,15 +9,62 @@
  *     3. The recovery finds no alarm, and its restore brings back the attacker's files.
  *
  * Test: a_backup_with_the_files_of_an_attack_has_its_alarm, in alarm_recovery_story.py.
+ *
+ * A new catalog learns from the old record which copies are private. So the journal sees that record
+ * before we replace it, and before we answer a question about the past.
  */
 #include "actors/backup/claim/claim.h"
 
 #include "actors/manifest/folder_record.h"
+#include "base/clock.h"
 #include "base/disk.h"
 #include "base/log.h"
 #include "base/system/rights.h"
 
 #include <fcntl.h>
+
+constexpr uint64_t POLL_MS = 20;
+
+static enum outcome
+read_file(struct blocking place, struct bytes *file, struct report *report)
+{
+    return blocking_read_file(place, (struct reading){ .path = FOLDER_FILE, .shows_damage = true },
+        FOLDER_FILE_BYTES_MAX, file, report);
+}
+
+enum outcome
+folder_file_read(struct backup *self, struct fiber *fiber, struct body *record,
+    struct report *report)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes file = {}, packed = {};
+    const enum outcome outcome =
+        backup_is_volatile(self) ? DONE : read_file(backup_place(self, fiber), &file, report);
+    const struct folder_record found = folder_record_parse_file(bytes_view(&file));
+
+    if (outcome == RETRY && !is_absent(outcome, report) && report->cause != CAUSE_IO)
+        return RETRY;
+    if (found.head.made_ns > 0)
+        packed = folder_record_pack(&found);
+    body_copy(record, bytes_view(&packed));
+    return DONE;
+}
+
+enum outcome
+folder_file_show(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    struct body record;
+
+    if (!self->tune.wants_folders)
+        return DONE;
+    if (folder_file_read(self, fiber, &record, report) != DONE)
+        return RETRY;
+    backup_post(self, "journal",
+        (struct message){ .tag = STORED_FOLDERS, .stored_folders.session = self->session },
+        &record);
+    while (self->tune.wants_folders && !fiber_is_cancelled(fiber))
+        pool_wait(&(struct waiter){ host_pool(self->host), .fiber = fiber }, clock_ms() + POLL_MS);
+    return fiber_is_cancelled(fiber) ? RETRY : DONE;
+}
 
 void
 folder_file_take(struct backup *self, struct view record)
@@ -69,11 +116,10 @@ overwrite_on_disk(int root, struct view file)
 static bool
 has_record_without_alarm(struct blocking place)
 {
-    const struct reading reading = { .path = FOLDER_FILE, .shows_damage = true };
     [[gnu::cleanup(bytes_free)]] struct bytes file = {};
     struct report ignored;
 
-    return blocking_read_file(place, reading, FOLDER_FILE_BYTES_MAX, &file, &ignored) == DONE &&
+    return read_file(place, &file, &ignored) == DONE &&
         folder_record_parse_file(bytes_view(&file)).alarms.length == 0;
 }
 

@@ -6,6 +6,7 @@
  */
 #include "actors/backup/requests/requests.h"
 
+#include "actors/backup/claim/claim.h"
 #include "actors/manifest/query.h"
 #include "base/clock.h"
 
@@ -132,6 +133,8 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
     if (!self->claim || !self->assigned.receives || backup_is_volatile(self))
         return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s has no manifest",
             self->args.backend.name);
+    if (self->phase == CLOSED && folder_file_show(self, fiber, report) != DONE)
+        return RETRY;
     while (self->accesses.answers.is_opening && !fiber_is_cancelled(fiber))
         pool_wait(&(struct waiter){ host_pool(self->host), .fiber = fiber }, clock_ms() + POLL_MS);
     if (fiber_is_cancelled(fiber) ||

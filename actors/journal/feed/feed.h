@@ -195,10 +195,12 @@ void macs_follow_settings(struct journal *);                  /* at a start */
 void macs_complete_marker(struct journal *, struct marker *); /* for a backup */
 
 /* folder_records.c */
+/* Take over what a backup's stored record knows, if that is news. Call before the FEED. */
+void folder_records_meet(struct journal *, unsigned backup, struct view record, bool is_other_disk);
 /* Return the FOLDER_ALARMs that a recovery has found, and that no watched folder has taken over yet. */
 struct view folder_records_unclaimed(struct journal *);
 void folder_records_drop_unclaimed(struct journal *, const char *path);
-/* Return the FOLDER_HOMEs of the copies that a recovery has left without a watched folder. */
+/* Return the FOLDER_HOMEs of the copies that a loss has left without a watched folder. */
 struct view folder_records_unwatched(struct journal *);
 /* Drop those at and below the path. */
 void folder_records_drop_unwatched(struct journal *, struct view path);

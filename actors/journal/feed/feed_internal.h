@@ -59,6 +59,7 @@ feed_offer_at(const struct feed *feed, uint64_t position)
 
 /* folder_records.c: return the packed record of this moment, which is empty if no folder was ever watched. */
 struct view folder_records_current(struct journal *);
+bool folder_records_has_met(struct journal *, unsigned backup);
 
 /* leader.c */
 void leader_take_progress(struct journal *, unsigned backup, const struct message_progress *);

@@ -8,6 +8,9 @@
  * in the record, so that no version expires. The copies of such folders are *unwatched*, with or without
  * an alarm. They stay in the record, too, so that a second recovery does not forget them.
  *
+ * A catalog that is new without a recovery knows nothing of all this. So when it *meets* a backup, it takes
+ * over the private marks and the unwatched copies from the record that it is about to replace.
+ *
  * A loss has *settled* when its watcher has had nothing more to send. That time tells the attacker's last
  * files, such as a ransom note, from the user's next ones.
  */
@@ -16,6 +19,7 @@
 #include "actors/encryption/mac.h"
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/core/numbers.h"
+#include "actors/journal/rows/folder_owners.h"
 #include "actors/manifest/folder_record.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -28,12 +32,17 @@
 #define UNCLAIMED "folders/unclaimed"
 #define UNWATCHED "folders/unwatched"
 #define IS_RECOVERED "folders/recovered" /* 1: no server has seen the recovery's record yet */
+#define WAS_RECOVERED "folder:recovered" /* 1: a recovery has ever left a record */
 
+#define MET "folder:met:"          /* followed by the name of a backup */
 #define SETTLED "folders/settled:" /* followed by the path of a folder's copy */
 
 /* Each prefix is followed by the path of a folder's copy. The numbers are those of FOLDER_HOME. */
 #define HOME_MACHINE "folder:home-machine:"
 #define HOME_DISK "folder:home-disk:"
+
+/* Of the homes and owners in a record without a MAC, so that a hostile backup cannot bloat ours. */
+constexpr size_t UNSIGNED_BYTES_MAX = 64 << 10;
 
 static void
 save_home(struct catalog *catalog, const struct message_folder_home *home)
@@ -89,6 +98,7 @@ journal_note_folder_record(struct catalog *catalog, const struct folder_record *
     catalog_note_bytes(catalog, NEWEST_RECORD, bytes_view(&packed));
     catalog_note_bytes(catalog, UNCLAIMED, alarms);
     catalog_note_number(catalog, IS_RECOVERED, true);
+    catalog_note_number(catalog, WAS_RECOVERED, true);
 }
 
 void
@@ -199,6 +209,77 @@ folder_records_take_recovered(struct journal *self)
     sent->is_recovered = false;
     catalog_note_number(self->catalog, IS_RECOVERED, false);
     return true;
+}
+
+/* ---- the record that a backup has ---------------------------------------------------------- */
+
+bool
+folder_records_has_met(struct journal *self, unsigned b)
+{
+    return journal_folder_number(self, MET, self->backups[b].name);
+}
+
+/* Return the homes and owners that we may believe. */
+static struct view
+believed_homes(const struct conf *conf, struct view packed)
+{
+    const struct folder_record record = folder_record_parse(packed);
+
+    if (!mac_is_required(conf))
+        return (struct view){ record.homes.at, MIN(record.homes.length, UNSIGNED_BYTES_MAX) };
+    return mac_fits_folders(conf->keys, &record.head, record.alarms, record.homes) ? record.homes
+                                                                                   : view_of("");
+}
+
+static bool
+has_home(struct view homes, struct view path)
+{
+    struct message_folder_home home;
+
+    while (packed_homes_next(&homes, &home))
+        if (view_equal(home.path, path))
+            return true;
+    return false;
+}
+
+static void
+inherit_unwatched(struct journal *self, struct view homes)
+{
+    struct sent_record *sent = loaded(self);
+    struct message_folder_home home;
+
+    while (packed_homes_next(&homes, &home)) {
+        if (folder_owners_was_configured(self, home.path) ||
+            has_home(bytes_view(&sent->unwatched), home.path))
+            continue;
+        save_home(self->catalog, &home);
+        message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home },
+            &sent->unwatched);
+        sent->epoch = 0;
+    }
+    if (sent->unwatched.length > 0)
+        journal_note_unwatched_copies(self->catalog, bytes_view(&sent->unwatched));
+}
+
+/*
+ * A worker is heard only once, because it could claim a new disk at any time, and so close any
+ * directory. A recovery has taken the unwatched copies from the newest record, and this one may be older.
+ */
+void
+folder_records_meet(struct journal *self, unsigned b, struct view record, bool is_other_disk)
+{
+    const bool is_first = !folder_records_has_met(self, b);
+
+    if (!is_first && (!is_other_disk || backup_has_worker(&self->conf->backups[b])))
+        return;
+    const struct view homes = believed_homes(self->conf, record);
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = marks_of(homes);
+
+    folder_owners_inherit(self, bytes_view(&marks));
+    if (is_first && !catalog_number(self->catalog, WAS_RECOVERED))
+        inherit_unwatched(self, homes);
+    journal_note_folder_number(self, MET, self->backups[b].name, true);
+    limits_send(self, b);
 }
 
 /* ---- settled losses ------------------------------------------------------------------------ */
@@ -316,7 +397,8 @@ folder_records_current(struct journal *self)
     [[gnu::cleanup(bytes_free)]] struct bytes alarms = {};
 
     if (self->standby ||
-        (sent->packed.length == 0 && self->conf->folder_count == 0 && sent->unwatched.length == 0))
+        (sent->packed.length == 0 && self->conf->folder_count == 0 && sent->unwatched.length == 0 &&
+            self->privacy_marks.length == 0))
         return view_of("");
     alarms = pack_alarms(self);
     if (sent->epoch != self->epoch || self->has_new_marks ||

@@ -288,7 +288,8 @@ limits_send(struct journal *self, unsigned b)
                 .tries = conf->retry_max_retries_per_round,
                 .rounds = conf->retry_quarantine_after_failures,
                 .quarantine_ms = conf->settings.quarantine_ms,
-                .probe_max_ms = conf->settings.breaker_max_ms } },
+                .probe_max_ms = conf->settings.breaker_max_ms,
+                .wants_folders = !folder_records_has_met(self, b) } },
         &body);
 }
 

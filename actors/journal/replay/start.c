@@ -194,6 +194,8 @@ open_rows(struct journal *self, struct report *report)
     if (outcome != DONE)
         return outcome;
     folder_alarms_load(self);
+    if (catalog_number(self->catalog, EPOCH) == 0)
+        folder_owners_inherit_list(self);
     folder_owners_follow_conf(self);
     return journal_expect_scan(self->catalog, scan, report);
 }

@@ -12,6 +12,16 @@
  *     2. the user of the first watcher that reports, if she owns the directory, or the copy has no file.
  *
  * Until then, only those who reach all marks reach this one.
+ *
+ * A new catalog inherits the marks of the workspace's list, and of each backup's record. A backup may be
+ * outdated or hostile, so its marks are only *reported*, and never open anything:
+ *
+ *     a mark of a record                                   is
+ *     at or below a folder that ov.conf has, or has had    ignored, so what was shared stays shared
+ *     at or below a mark that is not reported              ignored
+ *     above a folder that it would close to its users      ignored
+ *     at a reported mark with another owner                a conflict, which leaves the owner unknown
+ *     anywhere else                                        added
  */
 #include "actors/journal/rows/folder_owners.h"
 
@@ -29,7 +39,10 @@
 #include <fcntl.h>
 
 #define MARK "folder:private:" /* followed by the owner, and the path with its first slash */
+#define CONFIGURED "folder:configured:"           /* followed by the path of a folder's copy */
 #define USUAL_OWNER METADATA_PREFIX "usual-owner" /* see client/tree/metadata/metadata.h */
+
+enum mark_state { MARK_ABSENT, MARK_CERTAIN, MARK_REPORTED }; /* the value of a MARK */
 
 /* ---- the marks in the catalog ---------------------------------------------------------------- */
 
@@ -51,12 +64,12 @@ read_marks(struct catalog *catalog)
 }
 
 static void
-note_number(struct catalog *catalog, struct privacy_mark mark, bool exists)
+note_number(struct catalog *catalog, struct privacy_mark mark, enum mark_state state)
 {
     AUTO_FREE char *name = memory_print(MARK "%s%s", mark.owner, mark.path);
 
-    catalog_note_number(catalog, name, exists);
-    if (!exists && *mark.owner)
+    catalog_note_number(catalog, name, state);
+    if (state == MARK_ABSENT && *mark.owner)
         catalog_note_number(catalog, OPENED_COPIES, catalog_number(catalog, OPENED_COPIES) + 1);
 }
 
@@ -68,9 +81,9 @@ replace_mark(struct catalog *catalog, struct view known, const char *path, const
 
     while (privacy_next(&known, &mark))
         if (strcmp(mark.path, path) == 0 && (!owner || strcmp(mark.owner, owner) != 0))
-            note_number(catalog, mark, false);
+            note_number(catalog, mark, MARK_ABSENT);
     if (owner)
-        note_number(catalog, (struct privacy_mark){ path, owner }, true);
+        note_number(catalog, (struct privacy_mark){ path, owner }, MARK_CERTAIN);
 }
 
 void
@@ -153,7 +166,7 @@ drop_marks_below(struct journal *self, struct view marks, const char *top)
 
     while (privacy_next(&marks, &mark))
         if (path_is_under(view_of(mark.path), view_of(top)))
-            note_number(self->catalog, mark, false);
+            note_number(self->catalog, mark, MARK_ABSENT);
 }
 
 static void
@@ -162,6 +175,7 @@ follow_folder(struct journal *self, struct view marks, const struct conf_folder 
     const char *known = folder->owner ? folder->owner : privacy_owner_at(marks, folder->target);
     AUTO_FREE char *recorded = known && *known ? nullptr : recorded_owner(self, folder->target);
 
+    journal_note_folder_number(self, CONFIGURED, folder->target, true);
     drop_marks_below(self, marks, folder->target);
     if (folder->is_shared)
         replace_mark(self->catalog, marks, folder->target, nullptr);
@@ -235,5 +249,94 @@ folder_owners_follow_op(struct journal *self, const struct op *op)
     if (moved.length == 0)
         return;
     journal_note_privacy_marks(self->catalog, bytes_view(&moved));
+    publish(self, false);
+}
+
+/* ---- the marks of a lost catalog ------------------------------------------------------------- */
+
+bool
+folder_owners_was_configured(struct journal *self, struct view path)
+{
+    for (; path.length > 1; path = path_parent(path)) {
+        AUTO_FREE char *top = view_dup(path);
+
+        if (journal_folder_number(self, CONFIGURED, top))
+            return true;
+    }
+    return false;
+}
+
+static bool
+is_below_certain_mark(struct catalog *catalog, struct view known, struct view path)
+{
+    struct privacy_mark mark;
+
+    while (privacy_next(&known, &mark)) {
+        if (!view_is(path, mark.path) && !path_is_under(path, view_of(mark.path)))
+            continue;
+        AUTO_FREE char *name = memory_print(MARK "%s%s", mark.owner, mark.path);
+
+        if (catalog_number(catalog, name) == MARK_CERTAIN)
+            return true;
+    }
+    return false;
+}
+
+/* Return true if the mark lies above a shared folder, or above one with another known owner. */
+static bool
+would_close_folder(const struct conf *conf, struct view known, struct privacy_mark mark)
+{
+    for (size_t i = 0; i < conf->folder_count; i++) {
+        const struct conf_folder *folder = &conf->folders[i];
+
+        if (!path_is_under(view_of(folder->target), view_of(mark.path)))
+            continue;
+        const char *owner = privacy_owner_at(known, folder->target);
+
+        if (folder->is_shared || (owner && *owner && strcmp(owner, mark.owner) != 0))
+            return true;
+    }
+    return false;
+}
+
+static void
+inherit(struct journal *self, struct view marks, enum mark_state state)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes all = read_marks(self->catalog);
+    const struct view known = bytes_view(&all);
+    struct privacy_mark mark;
+
+    while (privacy_next(&marks, &mark)) {
+        const char *owner = privacy_owner_at(known, mark.path);
+
+        if (folder_owners_was_configured(self, view_of(mark.path)) ||
+            is_below_certain_mark(self->catalog, known, view_of(mark.path)) ||
+            would_close_folder(self->conf, known, mark))
+            continue;
+        if (owner && strcmp(owner, mark.owner) != 0)
+            replace_mark(self->catalog, known, mark.path, "");
+        else
+            note_number(self->catalog, mark, state);
+    }
+}
+
+void
+folder_owners_inherit_list(struct journal *self)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes list = {}, marks = {};
+    struct privacy_mark mark;
+
+    privacy_read(self->conf->workspace, &list);
+    for (struct view rest = bytes_view(&list); privacy_next(&rest, &mark);)
+        if (!path_flaw(view_of(mark.path)) && /* the list may be as damaged as the catalog was */
+            (!*mark.owner || privacy_is_owner_name(view_of(mark.owner))))
+            privacy_append(&marks, mark);
+    inherit(self, bytes_view(&marks), MARK_CERTAIN);
+}
+
+void
+folder_owners_inherit(struct journal *self, struct view marks)
+{
+    inherit(self, marks, MARK_REPORTED);
     publish(self, false);
 }

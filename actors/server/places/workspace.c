@@ -1,10 +1,12 @@
 #include "actors/server/places/workspace.h"
 
 #include "actors/catalog/catalog.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/privacy.h"
 #include "base/system/rights.h"
 
 #include <errno.h>
@@ -164,6 +166,23 @@ rename_directory(const struct workspace *workspace, char *name, size_t capacity,
     return outcome;
 }
 
+/*
+ * Bring the list of private copies back from the directory `aside`, for the new catalog to inherit.
+ *
+ * Test: a_new_catalog_takes_the_marks_of_the_workspaces_list, in private_folders_story.py.
+ */
+static enum outcome
+keep_privacy_marks(const struct conf *conf, const char *aside, struct report *report)
+{
+    AUTO_FREE char *from =
+        memory_print("%s/%s%s", conf->workspace, aside, strrchr(PRIVACY_DIRECTORY, '/'));
+    AUTO_FREE char *to = memory_print("%s" PRIVACY_DIRECTORY, conf->workspace);
+
+    if (disk->renameat(AT_FDCWD, from, AT_FDCWD, to) == 0 || errno == ENOENT)
+        return DONE;
+    return report_errno(report, errno, "cannot move %s", from);
+}
+
 enum outcome
 workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *name,
     size_t capacity, struct report *report)
@@ -177,7 +196,7 @@ workspace_set_aside(struct workspace *workspace, const struct conf *conf, char *
     workspace_close(workspace);
     outcome = workspace_open(workspace, conf, report);
     workspace->primary = primary;
-    return outcome;
+    return outcome == DONE ? keep_privacy_marks(conf, name, report) : outcome;
 }
 
 int

@@ -1,5 +1,7 @@
 """A watched folder is private: two users share a machine and its server, and only one of them owns the folder."""
 
+import glob
+import hashlib
 import json
 import os
 import shutil
@@ -10,7 +12,7 @@ import pytest
 import zmq
 
 from services import free_ports
-from support import backup, content_of, has, health, needs_root, until
+from support import backup, content_of, encryption, has, health, needs_root, until
 from support.gateway import addresses, ask, await_gateway, dav, download, user_key
 from support.site import REVISION
 from support.trees import make
@@ -222,6 +224,129 @@ def test_the_mark_outlives_the_folder_a_rename_and_a_fire(site):
     site.start()
     expect_private(site, "viking://resources/old")
     has(said(run(site, BOB, "versions", URI + "/letters/lover.txt")), "private")
+
+
+def remove_folder(site):
+    folder, watcher = household(site)
+    watcher.kill()
+    site.knarr("folder", "remove", folder)
+    site.write("open.txt", "the record precedes this change")
+    site.in_sync()
+    return folder
+
+
+def record_file(site, name="a"):
+    return site.path(name, ".knarr-manifest/watched-folders")
+
+
+def forge_record(site, name, owners):
+    record = b"".join(map(msgpack.packb, [["FOLDER_RECORD", 1, 1, 0], *(["FOLDER_OWNER", *pair] for pair in owners.items())]))
+    with open(record_file(site, name), "wb") as file:
+        file.write(record + hashlib.sha256(record).digest())
+
+
+def lose_catalog(site, lost=".knarr/catalog.db*"):
+    """Keep the rest of the workspace. With a backup in ov.conf, the server would insist on a recovery."""
+    for name in glob.glob(site.path("data", lost)):
+        os.remove(name)
+    text = content_of(site.conf).decode()
+    conf = json.loads(text)
+    del conf["storage"]["agfs"]["backups"]
+    site.write_conf(json.dumps(conf))
+    if lost.endswith("place"):
+        assert site.run("backup", "accept", "primary", **site.as_user).returncode == 0
+    site.start()
+    expect_private(site)
+    site.stop()
+    site.write_conf(text)
+
+
+@pytest.mark.parametrize("lost", [".knarr/catalog.db*", "viking/.knarr-place"])  # without the marker, .knarr is set aside
+def test_a_new_catalog_takes_the_marks_of_the_workspaces_list(site, lost):
+    remove_folder(site)
+    site.stop()
+    os.remove(record_file(site))
+    lose_catalog(site, lost)
+    site.start()
+    if lost.endswith("place"):
+        site.knarr("backup", "accept", "a", "--yes")
+    until(lambda: os.path.exists(record_file(site)) and PATH.encode() in content_of(record_file(site)), "the backup has the mark")
+
+
+def test_a_new_catalog_takes_the_marks_of_a_backups_record(site):
+    remove_folder(site)
+    site.stop()
+    for _ in range(2):  # the record that replaces the first one has the mark, too
+        site.import_without_backups()
+        site.start()
+        assert run(site, BOB, "versions", URI + "/letters/lover.txt").returncode == 1
+        site.in_sync()
+        expect_private(site)
+        assert "folder_unwatched" not in site.knarr("status")
+        site.stop()
+
+
+def test_a_closed_backup_shows_its_marks_before_its_past(site):
+    remove_folder(site)
+    site.stop()
+    site.import_without_backups()
+    subprocess.run(["chmod", "-R", "a-w", site.path("a")], check=True)
+    site.start()
+    assert "lover" not in said(run(site, BOB, "ls", "-r", URI, "--at", now()))
+    expect_private(site)
+
+
+def test_a_record_neither_hands_over_a_copy_nor_closes_a_shared_one(site):
+    folder = remove_folder(site)
+    site.write("shared/a", "for all")
+    site.knarr("folder", "add", folder, "shared", "--external", "--shared", "--yes")
+    site.stop()
+    forge_record(site, "a", {PATH: str(BOB), "/default/resources/shared": str(ANN), "/default/resources": str(ANN), PATH + "2": str(ANN)})
+    lose_catalog(site)
+    site.start()
+    until(lambda: "private" in said(run(site, BOB, "cat", URI + "2/a")), "the server has read the record")
+    expect_private(site)
+    assert run(site, BOB, "cat", "shared/a").stdout == b"for all"
+
+
+@pytest.mark.parametrize("is_signed", [True, False])
+def test_with_encryption_only_a_signed_record_counts(site, is_signed):
+    make(site, FILES, "docs")
+    encryption.begin(site, backup("a", site.path("a")))
+    site.knarr("folder", "add", site.path("docs"), "--external")
+    site.knarr("folder", "remove", site.path("docs"))
+    site.write("open.txt", "the record precedes this change")
+    site.in_sync()
+    site.stop()
+    site.import_without_backups()
+    if not is_signed:
+        forge_record(site, "a", {PATH: str(BOB)})
+    site.start()
+    site.in_sync()
+    assert (PATH.encode() in content_of(site.path("data/.knarr/private/marks"))) == is_signed
+
+
+def test_a_mark_that_was_taken_off_does_not_come_back_with_a_backup(site):
+    folder = remove_folder(site)
+    site.stop()
+    site.import_without_backups()
+    os.chmod(site.path("a"), 0)
+    site.start()
+    site.knarr("folder", "add", folder, "--external", "--shared", "--yes")
+    site.knarr("folder", "remove", folder)
+    os.chmod(site.path("a"), 0o700)
+    site.in_sync()
+    assert run(site, BOB, "cat", URI + "/letters/lover.txt").stdout == SECRET
+
+
+def test_a_folder_that_was_lost_with_the_catalog_and_the_settings_is_reported(site):
+    household(site)[1].kill()
+    site.stop()
+    site.configure([backup("a", site.path("a"), keep_days=30)])
+    site.import_without_backups()
+    site.start()
+    health.expect(site, "folder_unwatched", URI)
+    expect_private(site)
 
 
 def test_a_folder_without_the_setting_belongs_to_its_directorys_owner_until_it_is_shared(site):
