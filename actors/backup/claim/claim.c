@@ -340,10 +340,12 @@ check_and_claim(struct backup *self, struct report *report)
     claim->is_promoted = verdict == PLACE_PROMOTED;
     claim->is_absent = verdict == PLACE_UNUSABLE && !place.marker.id[0];
     claim->is_foreign = verdict == PLACE_UNUSABLE || claim->is_promoted;
-    if (!claim->is_foreign && verdict != PLACE_AHEAD && place.encryption == ENCRYPTION_NONE)
-        claim_note_plain(self, place.marker.id);
-    outcome =
-        claim->is_foreign || verdict == PLACE_AHEAD ? RETRY : take_place(self, &place, report);
+    if (claim->is_foreign || verdict == PLACE_AHEAD)
+        return RETRY;
+    if (place.encryption == ENCRYPTION_NONE)
+        outcome = claim_note_plain(self, place.marker.id, report);
+    if (outcome == DONE)
+        outcome = take_place(self, &place, report);
     if (outcome != DONE)
         return outcome;
     claim->marker = place.marker;

@@ -22,9 +22,9 @@ void claim_redo_intake(struct backup *);
 #define WAS_PLAIN "was_plain" /* a number in the index, until a session has taken note */
 /*
  * Call this before you write our marker to a plain place, so that an encrypted backup erases its
- * hashes.
+ * hashes. After a failure, the place must stay as it is.
  */
-void claim_note_plain(struct backup *, const char *id);
+enum outcome claim_note_plain(struct backup *, const char *id, struct report *);
 
 /* claim.c */
 struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);

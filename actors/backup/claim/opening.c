@@ -60,28 +60,45 @@ remove_index(const char *path)
     disk->close(directory);
 }
 
+static enum outcome
+note_plain_in(const char *path, struct report *report)
+{
+    struct catalog *index = NULL;
+    enum outcome outcome = catalog_open_index(&index, path, report);
+
+    if (outcome == DONE) {
+        catalog_note_number(index, WAS_PLAIN, true);
+        outcome = catalog_checkpoint(index, catalog_checkpoint_seq(index), report);
+    }
+    catalog_close(&index);
+    return outcome;
+}
+
 /*
  * If the place has only rows without a copy, nothing but its guard shows that their hashes are
  * plain. So the index must know that before the guard changes, since a restart may follow at once.
+ * We replace an index that fails, as open_manifest() would.
+ *
+ * Test: the_plain_hash_of_an_excluded_file_goes_although_no_copy_was_plain, in plain_hashes_story.py.
  */
-void
-claim_note_plain(struct backup *self, const char *id)
+enum outcome
+claim_note_plain(struct backup *self, const char *id, struct report *report)
 {
-    struct catalog *index = NULL;
-    struct report ignored;
+    enum outcome outcome;
     char *path;
 
     if (!is_encrypting(&self->args.backend.encrypted) || !self->args.indexes[0] || !id[0])
-        return;
+        return DONE;
     path = memory_print("%s/%s", self->args.indexes, id);
     disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
     disk->mkdirat(AT_FDCWD, path, 0700);
-    if (catalog_open_index(&index, path, &ignored) == DONE) {
-        catalog_note_number(index, WAS_PLAIN, true);
-        catalog_checkpoint(index, catalog_checkpoint_seq(index), &ignored);
+    outcome = note_plain_in(path, report);
+    if (outcome != DONE) {
+        remove_index(path);
+        outcome = note_plain_in(path, report);
     }
-    catalog_close(&index);
     free(path);
+    return outcome == DONE ? DONE : RETRY;
 }
 
 /*

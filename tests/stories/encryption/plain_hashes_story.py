@@ -54,7 +54,8 @@ def test_the_plain_hashes_go_with_the_last_plain_version(site, where, keep_days,
 
 @pytest.mark.parametrize(("where", "keep_days", "order"), [
     ("disk", 0, "removed before"), ("disk", 30, "removed before"), ("disk", 30, "removed after"), ("worker", 0, "removed after"),
-    ("disk", 0, "stays")])
+    ("disk", 0, "stays"), ("disk", 30, "removed after, with a damaged index"),
+    ("disk", 30, "removed after, with no room for an index")])
 def test_the_plain_hash_of_an_excluded_file_goes_although_no_copy_was_plain(site, where, keep_days, order):
     disk = backup("far", site.path("far"), keep_days=keep_days)
     encryption.begin(site, {**(disk if where == "disk" else FAR), "encryption": {"enabled": False}, "excludes": [extensions("tmp")]})
@@ -72,11 +73,22 @@ def test_the_plain_hash_of_an_excluded_file_goes_although_no_copy_was_plain(site
         write("other.tmp")
         site.knarr("rm", "other.tmp")
         site.in_sync()
+    if order.endswith("damaged index"):
+        index = pathlib.Path(site.path("data/.knarr/index-keyed"), os.listdir(site.path("far/.knarr-index"))[0])
+        index.mkdir(parents=True)
+        (index / "catalog.db").write_text("damage" * 1000)
+    obstacle = pathlib.Path(site.path("data/.knarr/index-keyed"))
+    if order.endswith("no room for an index"):
+        obstacle.touch()
     site.knarr("config", "unset", "backup.far.encryption")
+    if obstacle.is_file():
+        until(lambda: "index-keyed" in site.knarr("status"), "the status says why the backup waits")
     assert site.stop() == 0
+    if obstacle.is_file():
+        obstacle.unlink()
     site.start()
     write("encrypted from the start")
-    if order == "removed after":
+    if order.startswith("removed after"):
         site.knarr("rm", "secret.tmp")
     if order == "stays":  # no other order needs the conversion, whose sweep would hide a fault
         site.knarr("key", "encrypt")
