@@ -94,6 +94,12 @@ recovery_warn_of_alarms(const struct recovery *self)
     struct view rest = folder_record_parse_file(bytes_view(&self->folders.origin_file)).alarms;
     struct message_alarm alarm;
 
+    if (self->folders.is_origin_unread)
+        recovery_say(self,
+            "The backup cannot tell whether a watched folder had an alarm, because its record is "
+            "damaged or unreadable. A primary serves no versions, so if files were deleted or "
+            "overwritten, and no other backup can undo that, use 'knarr recover --location' "
+            "instead.");
     while (packed_alarms_next(&rest, &alarm)) {
         AUTO_FREE char *copy = view_dup(alarm.path);
         char uri[URI_BYTES_MAX + 1];

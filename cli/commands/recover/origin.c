@@ -376,6 +376,19 @@ warn_of_kit(const struct recovery *self, const struct kit_list *kits, const stru
             stderr);
 }
 
+/* A backup has no such file if its server has never watched a folder. */
+static void
+read_folder_file(struct recovered_folders *folders, struct blocking place)
+{
+    const struct reading reading = { .path = FOLDER_FILE, .shows_damage = true };
+    struct report report;
+    const enum outcome outcome =
+        blocking_read_file(place, reading, FOLDER_FILE_BYTES_MAX, &folders->origin_file, &report);
+
+    folders->is_origin_unread = !is_absent(outcome, &report) &&
+        !segment_has_right_checksum(bytes_view(&folders->origin_file));
+}
+
 static enum outcome
 unlock(struct recovery *self, const struct conf *present, struct blocking place)
 {
@@ -415,8 +428,7 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */
     self->draft.keep_days = manifest_read_keep_days(place);
     if (self->promotes)
-        blocking_read_file(place, (struct reading){ .path = FOLDER_FILE, .shows_damage = true },
-            FOLDER_FILE_BYTES_MAX, &self->folders.origin_file, &failure);
+        read_folder_file(&self->folders, place);
     if (recovery_suspects_kit(self) && self->kit.settings) {
         self->suspect_text = memory_print("%s", self->kit.settings);
         kit_fini(&self->kit);

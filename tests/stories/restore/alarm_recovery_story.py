@@ -297,6 +297,22 @@ def test_the_preview_of_a_promotion_on_a_new_machine_names_the_alarm(site):
     has(site.knarr("promote", "--location", site.path("a"), "--key", key, code=1), URI + " had an alarm", "knarr recover")
 
 
+def test_the_preview_of_a_promotion_on_a_new_machine_names_a_record_that_it_cannot_read(site):
+    def warns():
+        said = site.knarr("promote", "--location", site.path("a"), "--key", key, code=1)
+        has(said, "becomes the primary")
+        return "cannot tell whether a watched folder had an alarm" in " ".join(said.split())
+
+    watch(site)
+    key = copy_key(site)
+    burn(site)
+    assert not warns()
+    replace(site.path("a", RECORD), "damage")
+    assert warns()
+    os.remove(site.path("a", RECORD))
+    assert not warns()
+
+
 @pytest.mark.parametrize("is_before", [True, False])
 def test_a_recovery_to_an_earlier_time_raises_the_alarm_only_if_it_shows_the_loss(site, is_before):
     watch(site)
