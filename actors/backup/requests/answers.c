@@ -9,6 +9,7 @@
 #include "actors/backup/claim/claim.h"
 #include "actors/manifest/query.h"
 #include "base/clock.h"
+#include "base/fault/fault.h"
 
 #include <sys/param.h>
 
@@ -143,6 +144,7 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
     self->accesses.answers.close_ms = clock_ms() + LINGER_MS;
     item_next(&(struct view){ question.at, question.length }, &row);
     if (row.row.hash.length > 0) {
+        fault_point("copies_asked");
         history_copies(&history, question, body);
     } else if (row.path) {
         add_pending(self, row.row.path, &history);

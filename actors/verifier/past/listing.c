@@ -390,7 +390,7 @@ listing_job(struct fiber *fiber, void *histories, void *take_envelope, struct re
         &self->question);
     lost_rows_init(&self->lost, self->reaches, m->backup.length == 0 && !self->query.is_consistent);
     if (ask_backups(self, fiber) &&
-        lost_rows_locate(&self->lost, histories, fiber, self->pages, &self->query))
+        lost_rows_locate(&self->lost, histories, fiber, self->pages, &self->query, self->failures))
         send_page(self);
     else
         outcome = report_set(report, RETRY, CAUSE_BUSY, "the configuration changed meanwhile");

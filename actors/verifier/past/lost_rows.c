@@ -103,21 +103,27 @@ lost_rows_find(const struct lost_rows *self, const struct message_item *row)
 struct locating {
     struct histories *histories;
     struct lost_row **rows;
+    struct report *failures;
 };
 
+/* If the backup does not answer, `failure` gets the reason, unless it has an earlier one. */
 static bool
 has_copy(struct histories *histories, struct histories_backup *backup, struct fiber *fiber,
-    const struct sought_content *content)
+    const struct sought_content *content, struct report *failure)
 {
     struct bytes question = {};
     struct bytes items = {};
     struct item item = {};
+    struct report report;
     bool is_found = false;
 
     copies_question(histories->conf, backup->index, content, &question);
-    histories_ask(backup, fiber, bytes_view(&question), &items, &(struct report){});
-    for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
-        is_found |= copy_has(&item.copy, item.row.hash) || content->plain.size == 0;
+    if (histories_ask(backup, fiber, bytes_view(&question), &items, &report) == DONE) {
+        for (struct view rest = bytes_view(&items); item_next(&rest, &item);)
+            is_found |= copy_has(&item.copy, item.row.hash) || content->plain.size == 0;
+    } else if (!failure->text[0]) {
+        *failure = report;
+    }
     bytes_free(&question);
     bytes_free(&items);
     return is_found;
@@ -134,7 +140,8 @@ find_holders(struct fiber *fiber, size_t index, void *context)
 
     content_hash_from(content.plain.hash, lost->row.hash);
     for (size_t i = 0; i < self->histories->count && !fiber_is_cancelled(fiber); i++)
-        if (has_copy(self->histories, &self->histories->backups[i], fiber, &content))
+        if (has_copy(self->histories, &self->histories->backups[i], fiber, &content,
+                &self->failures[i]))
             lost->holders |= UINT64_C(1) << i;
 }
 
@@ -157,7 +164,7 @@ compare_page(struct lost_rows *self, const struct history_page *page, uint64_t b
 
 bool
 lost_rows_locate(struct lost_rows *self, struct histories *histories, struct fiber *fiber,
-    const struct history_page *pages, const struct history_query *query)
+    const struct history_page *pages, const struct history_query *query, struct report *failures)
 {
     AUTO_FREE struct lost_row **rows = memory_new((1 + self->count) * sizeof(struct lost_row *));
     const char *end = nullptr;
@@ -172,7 +179,7 @@ lost_rows_locate(struct lost_rows *self, struct histories *histories, struct fib
             (!end || view_compare(lost->row.path, view_of(end)) <= 0))
             rows[count++] = lost;
     return pool_for_each(host_pool(histories->host), fiber, count, SEARCHES_MAX, find_holders,
-        &(struct locating){ histories, rows });
+        &(struct locating){ histories, rows, failures });
 }
 
 static bool

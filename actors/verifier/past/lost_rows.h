@@ -38,10 +38,11 @@ void lost_rows_fini(struct lost_rows *);
 
 /*
  * Compare the rows with the backups' pages, and ask the backups for the content of the others.
+ * `failures` has a report for each backup, and gets the reason why one has not answered.
  * False: the job is cancelled.
  */
 bool lost_rows_locate(struct lost_rows *, struct histories *, struct fiber *,
-    const struct history_page *, const struct history_query *);
+    const struct history_page *, const struct history_query *, struct report *failures);
 
 bool lost_rows_await(const struct lost_rows *, struct view path);
 /* Return the lost row of this change, or nullptr. */

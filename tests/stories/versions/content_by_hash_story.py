@@ -4,6 +4,7 @@ import hashlib
 import json
 import os
 import shutil
+import signal
 import time
 
 import msgpack
@@ -18,6 +19,7 @@ from support.metadata import Client
 from support.placeholders import photo
 from support.trees import URI, make
 from support.versions import deleted, now, versions
+from support.workers import FAR, Worker
 
 PHOTOS = {"2023/a.jpg": photo(1), "2023/b.jpg": photo(2, 2_500_000), "2023/deep/c.txt": b"small", "other/d.jpg": photo(3)}
 IN_ROME = {name.removeprefix("2023/"): content for name, content in PHOTOS.items() if name.startswith("2023/")}
@@ -145,6 +147,25 @@ def test_a_directory_that_was_renamed_unseen_comes_back_under_its_new_name(site,
         assert not any(entry[HAS_HASH] for entry in past(site, TOP + "/Rome/a.jpg", at_ns, hash=hashlib.sha256(photo(1)).digest(), **only))
     site.knarr("restore", site.path("source/Rome"), "--at", at, "--overwrite")
     assert files(site.path("source/Rome")) == IN_ROME
+
+
+def test_a_listing_names_a_backup_that_fails_while_it_is_asked_for_content(site):
+    make(site, PHOTOS)
+    configure(site, {**FAR, "name": "b1"}, on=False, knarr=folder(site))
+    site.start()
+    worker = Worker(site, backup=keeping(site))
+    site.in_sync()
+    at, _ = rename_unseen(site)
+    overwrite(site, ["Rome/a.jpg"])
+    resume(site)
+    assert site.run("ls", URI + "/Rome", "--at", at).stderr == b""
+    worker.stop()
+    worker.environment["KNARR_FAULT"] = "call=point:copies_asked do=kill"
+    worker.start()
+    site.write(ROOT + "later", "the worker is back", "--wait")
+    site.in_sync()
+    has(site.run("ls", URI + "/Rome", "--at", at).stderr.decode(), "backup 'b1' was not seen")
+    assert worker.stop() == -signal.SIGKILL
 
 
 def test_a_lost_row_lasts_until_the_next_change(site):
