@@ -36,6 +36,10 @@ end(struct server *s, const struct report *refused)
     s->keeps_coverage = s->may_restart = false;
 }
 
+/*
+ * A reload may add a first endpoint for workers, but only a restart changes or removes one. So
+ * workers_open() has no port to open again, and cannot fail: it only takes back what prepare() added.
+ */
 static void
 refuse(struct server *s, const struct report *refused)
 {
