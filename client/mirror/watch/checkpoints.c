@@ -24,6 +24,7 @@
 #include "client/tree/local.h"
 
 #include <fcntl.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -96,7 +97,8 @@ checkpoints_find_excluded(struct watcher *self, const char *directory)
 static void
 add_inodes(struct watcher *self, const char *directory, bool are_directories, struct bytes *numbers)
 {
-    const size_t most_bytes = INODES_MAX / HASH_COUNT(self->locks.encrypted) * sizeof(uint64_t);
+    const size_t most_bytes =
+        INODES_MAX / MAX(HASH_COUNT(self->locks.encrypted), 1u) * sizeof(uint64_t);
     struct watch_job **queue = &self->locks.excluded[are_directories];
     struct stat found;
 
@@ -232,11 +234,12 @@ checkpoints_unpack(struct watcher *self, struct view packed)
 {
     const char *at = packed.at, *end = at + packed.length;
     uint64_t head[2]; /* the time and the length */
+    const ptrdiff_t head_bytes = sizeof head;
 
     jobs_clear(&self->locks.checkpoints);
     for (const char *nul;
-         (nul = memchr(at, '\0', (size_t) (end - at))) && (size_t) (end - nul) > sizeof head;) {
-        const char *numbers = nul + 1 + sizeof head;
+         (nul = memchr(at, '\0', (size_t) (end - at))) && end - nul > head_bytes;) {
+        const char *numbers = nul + 1 + head_bytes;
         struct watch_job *checkpoint;
 
         memcpy(head, nul + 1, sizeof head);
