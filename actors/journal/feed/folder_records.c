@@ -9,7 +9,7 @@
  * an alarm. They stay in the record, too, so that a second recovery does not forget them.
  *
  * A catalog that is new without a recovery knows nothing of all this. So when it *meets* a backup, it takes
- * over the private marks and the unwatched copies from the record that it is about to replace.
+ * over the private marks, and the unwatched copies with their alarms, from the record that it will replace.
  *
  * A loss has *settled* when its watcher has had nothing more to send. That time tells the attacker's last
  * files, such as a ransom note, from the user's next ones.
@@ -219,16 +219,17 @@ folder_records_has_met(struct journal *self, unsigned b)
     return journal_folder_number(self, MET, self->backups[b].name);
 }
 
-/* Return the homes and owners that we may believe. */
-static struct view
-believed_homes(const struct conf *conf, struct view packed)
+/* Return the part of a record that we may believe. */
+static struct folder_record
+believed_record(const struct conf *conf, struct view packed)
 {
-    const struct folder_record record = folder_record_parse(packed);
+    struct folder_record record = folder_record_parse(packed);
 
     if (!mac_is_required(conf))
-        return (struct view){ record.homes.at, MIN(record.homes.length, UNSIGNED_BYTES_MAX) };
-    return mac_fits_folders(conf->keys, &record.head, record.alarms, record.homes) ? record.homes
-                                                                                   : view_of("");
+        record.homes.length = MIN(record.homes.length, UNSIGNED_BYTES_MAX);
+    else if (!mac_fits_folders(conf->keys, &record.head, record.alarms, record.homes))
+        record = (struct folder_record){};
+    return record;
 }
 
 static bool
@@ -243,16 +244,30 @@ has_home(struct view homes, struct view path)
 }
 
 static void
-inherit_unwatched(struct journal *self, struct view homes)
+inherit_alarm(struct journal *self, struct view alarms, struct view copy)
+{
+    AUTO_FREE char *path = view_dup(copy);
+    struct sent_record *sent = loaded(self);
+    struct message_alarm alarm;
+
+    if (!packed_alarms_find(alarms, path, &alarm))
+        return;
+    packed_alarms_append(&sent->unclaimed, &alarm);
+    catalog_note_bytes(self->catalog, UNCLAIMED, bytes_view(&sent->unclaimed));
+}
+
+static void
+inherit_unwatched(struct journal *self, const struct folder_record *record)
 {
     struct sent_record *sent = loaded(self);
     struct message_folder_home home;
 
-    while (packed_homes_next(&homes, &home)) {
+    for (struct view homes = record->homes; packed_homes_next(&homes, &home);) {
         if (folder_owners_was_configured(self, home.path) ||
             has_home(bytes_view(&sent->unwatched), home.path))
             continue;
         save_home(self->catalog, &home);
+        inherit_alarm(self, record->alarms, home.path);
         message_append(&(struct message){ .tag = FOLDER_HOME, .folder_home = home },
             &sent->unwatched);
         sent->epoch = 0;
@@ -272,12 +287,12 @@ folder_records_meet(struct journal *self, unsigned b, struct view record, bool i
 
     if (!is_first && (!is_other_disk || backup_has_worker(&self->conf->backups[b])))
         return;
-    const struct view homes = believed_homes(self->conf, record);
-    [[gnu::cleanup(bytes_free)]] struct bytes marks = marks_of(homes);
+    const struct folder_record believed = believed_record(self->conf, record);
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = marks_of(believed.homes);
 
     folder_owners_inherit(self, bytes_view(&marks));
     if (is_first && !catalog_number(self->catalog, WAS_RECOVERED))
-        inherit_unwatched(self, homes);
+        inherit_unwatched(self, &believed);
     journal_note_folder_number(self, MET, self->backups[b].name, true);
     limits_send(self, b);
 }

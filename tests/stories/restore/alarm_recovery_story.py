@@ -420,3 +420,19 @@ def test_a_workers_backup_keeps_the_alarm(site):
     site.start()
     run_all(site, undo)
     ends_with(site, ALL)
+
+
+def test_a_new_catalog_without_the_settings_leaves_the_alarm_in_the_backup(site):
+    make(site, ALL, "photos")
+    site.configure([disk(site, "a")], knarr={"folders": [{"path": site.path("photos"), "uri": URI}]})
+    site.start()
+    health.ends_ok(site)
+    attack(site)
+    site.stop()
+    site.configure([disk(site, "a")])
+    site.import_without_backups()
+    site.start()
+    site.in_sync()
+    health.expect(site, "folder_unwatched", URI)
+    site.stop()
+    assert b"FOLDER_ALARM" in content_of(site.path("a", RECORD))
