@@ -398,8 +398,8 @@ struct backend_args {
      * valid one.
      */
     bool renews_lease;
-    bool never_tears;   /* a power cut leaves a replaced file old or new, never torn */
-    uint64_t keep_days; /* how long a backup keeps versions; or 0 */
+    bool never_tears;                /* a power cut leaves a replaced file old or new, never torn */
+    uint64_t keep_days, keep_months; /* how long a backup keeps versions; or 0 */
 
     /* The settings of single kinds. */
     uint64_t max_bytes;  /* memory; 0 is unlimited */

@@ -476,8 +476,10 @@ struct knarr_backup_status {
         uint64_t bytes;
     } largest[3]; /* the files with the most bytes of versions */
     size_t largest_count;
-    bool has_excludes;   /* rules keep some files from the backup */
-    const char *address; /* of the last connection of its worker; or "" */
+    bool has_excludes;        /* rules keep some files from the backup */
+    const char *address;      /* of the last connection of its worker; or "" */
+    uint64_t keep_months;     /* beyond keep_days, the state at the end of so many months is kept */
+    uint64_t set_keep_months; /* like set_keep_days */
 };
 
 /* The state of a path on a backup. */

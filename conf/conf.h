@@ -68,7 +68,8 @@ struct conf_backend {
     bool is_standby;    /* another node of the cluster: gets every row, as plain text over CURVE */
     bool has_history;   /* also receives files that are older than the backup */
     uint64_t keep_days; /* for removed and replaced files; 0: no versions are kept */
-    uint64_t away_days; /* until an absent disk is a fault */
+    uint64_t keep_months; /* beyond keep_days, for the state at each month's end */
+    uint64_t away_days;   /* until an absent disk is a fault */
     unsigned read_priority;
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;

@@ -83,6 +83,7 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_sentence(json, "reason", status->reason);
     json_number(json, "probe_ms", status->probe_ms);
     json_number(json, "set_keep_days", status->set_keep_days);
+    json_number(json, "set_keep_months", status->set_keep_months);
     json_open(json, "largest_versions", '[');
     for (size_t i = 0; i < status->largest_count; i++) {
         json_open(json, NULL, '{');

@@ -30,8 +30,9 @@ const struct status_number status_numbers[] = {
     { FIELD(scanned_s), NUMBER_GAUGE, NULL, NULL },
     { FIELD(left_out), NUMBER_GAUGE, NULL, NULL },
     { FIELD(keep_days), NUMBER_GAUGE, NULL, NULL },
+    { FIELD(keep_months), NUMBER_GAUGE, NULL, NULL },
     { FIELD(versions_bytes), NUMBER_GAUGE, "knarr_backup_versions_bytes",
-        "Size of the versions that keep_days keeps." },
+        "Size of the earlier versions." },
     { .key = NULL },
 };
 

@@ -68,6 +68,8 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .address = texts_add(texts, m->address),
         .keep_days = m->keep_days,
         .set_keep_days = m->set_keep_days,
+        .keep_months = m->keep_months,
+        .set_keep_months = m->set_keep_months,
         .versions_bytes = m->versions_bytes,
         .has_excludes = m->has_excludes,
         .is_paused = m->is_paused,

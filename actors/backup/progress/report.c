@@ -35,6 +35,8 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .probe_ms = self->open_ms > now_ms ? self->open_ms - now_ms : 0,
                 .keep_days = self->manifest.head.keep_days,
                 .set_keep_days = self->args.backend.keep_days,
+                .keep_months = self->manifest.head.keep_months,
+                .set_keep_months = self->args.backend.keep_months,
                 .versions_bytes = versions_bytes,
                 .largest = bytes_view(&largest),
                 .sighting = self->presence.disk_state,

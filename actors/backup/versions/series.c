@@ -86,10 +86,14 @@ series_begin(struct backup *self, const struct message_feed *m)
 
     if (head->keep_days == 0 && self->args.backend.keep_days > 0)
         expiry_finish_zero_retention(self);
-    if (!backup_is_volatile(self))
+    if (head->keep_months == 0) /* nobody has noted which points a damaged segment has spoilt */
+        head->months_ns = head->complete_ns;
+    if (!backup_is_volatile(self)) {
         head->keep_days = MAX(head->keep_days, self->args.backend.keep_days);
+        head->keep_months = MAX(head->keep_months, self->args.backend.keep_months);
+    }
     if (self->manifest.has_gap) /* the kept points may lack rows */
-        head->complete_ns = clock_wall_ns();
+        head->complete_ns = head->months_ns = clock_wall_ns();
     if (m->series == head->series && m->recovery_seq == head->point_seq && head->point_end_ns == 0)
         head->point_end_ns = MIN(m->recovery_ns, clock_wall_ns());
     if (m->series != head->series && head->number > 0) {

@@ -286,6 +286,8 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->address = view_of(feed->address);
     lag->keep_days = feed->versions.keep_days;
     lag->set_keep_days = feed->versions.set_keep_days;
+    lag->keep_months = feed->versions.keep_months;
+    lag->set_keep_months = feed->versions.set_keep_months;
     lag->versions_bytes = feed->versions.bytes;
     lag->has_excludes = rules_has_excludes(self->conf, b);
     lag->left_out = feed->record.older_files;

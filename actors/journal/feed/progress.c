@@ -256,6 +256,9 @@ note_versions(struct version_usage *usage, const struct message_progress *m)
     usage->is_known = true;
     usage->keep_days = m->keep_days;
     usage->set_keep_days = m->set_keep_days;
+    usage->keep_months = m->keep_months;
+    usage->set_keep_months = m->set_keep_months;
+    usage->shortened_ns = m->shortened_ns;
     usage->bytes = m->versions_bytes;
     for (size_t i = 0; i < LARGEST_PATHS; i++) {
         const bool is_valid = rest.length > 0 && message_next(&rest, &sum) &&

@@ -65,16 +65,16 @@ struct backlog {
 
 /* One opening of the place. */
 struct feed_session {
-    uint64_t number;               /* 0: the place is closed */
-    uint64_t explained_until;      /* for the FEED */
-    bool is_open;                  /* the first cursor has come */
-    bool has_newer;                /* as in PROGRESS */
-    bool shares_disk;              /* with the primary */
-    bool is_in_cloud_mount;        /* as in struct resolved_path */
-    bool is_public;                /* as in FOLLOW */
-    bool has_batch;                /* an OFFERED must follow */
-    uint64_t offered, offered_seq; /* as in the last OFFERED */
-    uint64_t folder_ns;            /* as in the last OFFERED */
+    uint64_t number;                   /* 0: the place is closed */
+    uint64_t explained_until;          /* for the FEED */
+    bool is_open;                      /* the first cursor has come */
+    bool has_newer;                    /* as in PROGRESS */
+    bool shares_disk;                  /* with the primary */
+    bool is_in_cloud_mount;            /* as in struct resolved_path */
+    bool is_public;                    /* as in FOLLOW */
+    bool has_batch;                    /* an OFFERED must follow */
+    uint64_t offered, offered_seq;     /* as in the last OFFERED */
+    uint64_t folder_ns, first_copy_ns; /* as in the last OFFERED */
     struct offer *offers;
     uint64_t in_turn, out_of_turn, bytes; /* without a result */
     uint64_t checks;                      /* offered suspects */
@@ -96,7 +96,8 @@ enum {
 /* The space that the backup's versions take. */
 struct version_usage {
     bool is_known; /* the backup has reported since the start */
-    uint64_t keep_days, set_keep_days, bytes;
+    uint64_t keep_days, set_keep_days, keep_months, set_keep_months, bytes;
+    uint64_t shortened_ns; /* as in PROGRESS */
     struct {
         char path[PATH_BYTES_MAX + 1];
         uint64_t bytes; /* 0: no such path */
