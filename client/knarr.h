@@ -480,6 +480,7 @@ struct knarr_backup_status {
     const char *address;      /* of the last connection of its worker; or "" */
     uint64_t keep_months;     /* beyond keep_days, the state at the end of so many months is kept */
     uint64_t set_keep_months; /* like set_keep_days */
+    bool is_retention_known;  /* the backup has reported its days and months since the start */
 };
 
 /* The state of a path on a backup. */

@@ -266,6 +266,7 @@ static const struct key backup_keys[] = {
     { ROW_WORD("refill", conf_backend, refill, refill_words) },
     { ROW_FLAG("history", conf_backend, has_history, true) },
     { ROW_NUMBER("keep_days", conf_backend, keep_days, 0, 0, INT64_MAX, NULL) },
+    { ROW_NUMBER("keep_months", conf_backend, keep_months, 0, 0, INT64_MAX, NULL) },
     { ROW_NUMBER("away_days", conf_backend, away_days, 0, 0, INT64_MAX, NULL) },
     { ROW_FLAG("encryption.enabled", conf_backend, is_encrypted, false) },
 };
@@ -305,7 +306,7 @@ conf_same_place(const struct conf_backend *was, const struct conf_backend *is)
     const bool has_same_address =
         strcmp(was->kind, is->kind) == 0 && strcmp(was->place, is->place) == 0;
     const bool has_same_retention = was->max_bytes == is->max_bytes && was->refill == is->refill &&
-        was->keep_days == is->keep_days;
+        was->keep_days == is->keep_days && was->keep_months == is->keep_months;
     const bool has_same_writes =
         was->receives == is->receives && was->is_encrypted == is->is_encrypted;
 

@@ -230,6 +230,7 @@ visit_backup(struct visitor visitor, const struct conf *conf, const struct conf_
     visit_number(&visitor, "operations", backup->receives);
     visit_number(&visitor, "history", backup->has_history);
     visit_number(&visitor, "keep_days", backup->keep_days);
+    visit_number(&visitor, "keep_months", backup->keep_months);
     visit_number(&visitor, "encryption", conf->encrypts && backup->is_encrypted);
     visit_number(&visitor, "excludes", policies_digest(backup->excludes));
     free(prefix);

@@ -46,7 +46,6 @@ struct conf_problems {
 enum sync_type { SYNC_ASYNC, SYNC_SYNC };
 enum notify_service { NOTIFY_AUTO, NOTIFY_NTFY, NOTIFY_HEALTHCHECKS };
 enum refill { REFILL_BACKGROUND, REFILL_LAZY };
-enum { KEEP_DAYS = 30 }; /* at a worker, and for the backups that commands add */
 
 /* The settings of the primary or of one backup. */
 struct conf_backend {

@@ -28,12 +28,12 @@ bucket_json(const struct draft *self)
 {
     const char *slash = strchr(self->bucket, '/');
 
-    return json_pack("{s:s, s:s, s:i, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}}", "name",
-        self->name ? self->name : "bucket", "backend", "s3", "keep_days", (int) self->keep_days,
-        "s3", "bucket", self->bucket, strcspn(self->bucket, "/"), "prefix",
-        slash ? slash + 1 : NULL, "endpoint", self->endpoint, "region", self->region, "access_key",
-        self->access_key, "secret_key", self->secret_key, "session_token", self->session_token,
-        "use_path_style", self->is_host_style ? json_false() : NULL);
+    return json_pack("{s:s, s:s, s:{s:s%, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}}", "name",
+        self->name ? self->name : "bucket", "backend", "s3", "s3", "bucket", self->bucket,
+        strcspn(self->bucket, "/"), "prefix", slash ? slash + 1 : NULL, "endpoint", self->endpoint,
+        "region", self->region, "access_key", self->access_key, "secret_key", self->secret_key,
+        "session_token", self->session_token, "use_path_style",
+        self->is_host_style ? json_false() : NULL);
 }
 
 /* Return the section `encryption`, or NULL for the defaults. */
@@ -56,11 +56,12 @@ draft_json(const struct draft *self)
 
     if (self->disk)
         failed |= json_array_append_new(items,
-            json_pack("{s:s, s:s, s:i, s:{s:o}}", "name", self->name ? self->name : "disk",
-                "backend", "local", "keep_days", (int) self->keep_days, "local", "local_dir",
-                path_json(self->disk)));
+            json_pack("{s:s, s:s, s:{s:o}}", "name", self->name ? self->name : "disk", "backend",
+                "local", "local", "local_dir", path_json(self->disk)));
     if (self->bucket)
         failed |= json_array_append_new(items, bucket_json(self));
+    if (self->has_retention)
+        json_object_update_new(json_array_get(items, 0), retention_json(self->retention));
     if (json_array_size(items) > 0)
         json_object_set_new(agfs, "backups",
             json_pack("{s:s, s:O}", "sync_type", "async", "items", items));

@@ -8,6 +8,7 @@
 
 #include "base/outcome.h"
 #include "conf/conf.h"
+#include "conf/retention.h"
 
 enum { HTTP_PORT = 1933 };
 
@@ -21,13 +22,14 @@ struct draft {
     char *session_token;           /* of temporary keys */
     bool is_host_style;            /* the bucket was found at BUCKET.HOST */
     int port;                      /* of HTTP */
-    uint64_t keep_days;
-    char *key_file; /* absolute; or NULL */
+    char *key_file;                /* absolute; or NULL */
 
     /* Only for a recovery without a kit. */
     char *name;  /* of the backup, instead of "disk" or "bucket" */
     char *vault; /* the JSON of encryption.vault, instead of `key_file` */
     bool encrypts;
+    bool has_retention; /* false: the defaults */
+    struct keep_settings retention;
 };
 
 /* Give the text of the configuration, on the heap. */

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "conf/changes.h"
+#include "conf/retention.h"
 #include "conf/text/edit.h"
 
 #include <inttypes.h>
@@ -144,18 +145,22 @@ print_literal(const char *text)
     return edit_literal(json_string(text), 0);
 }
 
-/* Return the item of the present primary as a backup. */
+/* Return the item of the present primary as a backup, with the retention of the promoted one. */
 static char *
-print_item(const char *text, const struct conf *conf, const char *name, uint64_t keep_days)
+print_item(const char *text, const struct conf *conf, const char *name,
+    const struct conf_backend *promoted)
 {
     const char *kind = conf->primary.kind;
     char *quoted = print_literal(name), *directory = print_literal(conf->primary.place);
     char *parameters = conf->primary.bucket ? edit_get(text, AGFS ".s3")
                                             : memory_print("{\"local_dir\": %s}", directory);
-    char *item =
-        memory_print("{\"name\": %s, \"backend\": \"%s\", \"keep_days\": %" PRIu64 ", \"%s\": %s}",
-            quoted ? quoted : "null", kind, keep_days, kind, parameters);
+    char *retention = edit_literal(
+        retention_json((struct keep_settings){ promoted->keep_days, promoted->keep_months }),
+        JSON_EMBED);
+    char *item = memory_print("{\"name\": %s, \"backend\": \"%s\", %s%s\"%s\": %s}",
+        quoted ? quoted : "null", kind, retention, *retention ? ", " : "", kind, parameters);
 
+    free(retention);
     free(quoted);
     free(directory);
     free(parameters);
@@ -203,7 +208,7 @@ conf_edit_promotion(char **text, const struct conf *conf, const char *name, cons
     struct report *report)
 {
     const struct conf_backend *backup = conf_find_backup(conf, name);
-    char *item = old_name ? print_item(*text, conf, old_name, backup->keep_days) : NULL;
+    char *item = old_name ? print_item(*text, conf, old_name, backup) : NULL;
     char *key = memory_print(AGFS ".backups.items[%td]", backup - conf->backups);
     enum outcome outcome = set_primary(text, conf, backup, key, report);
 

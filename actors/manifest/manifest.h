@@ -24,6 +24,7 @@
 #include "actors/manifest/small_times.h"
 #include "backends/backend.h"
 #include "backends/place/file_watch.h"
+#include "conf/retention.h"
 
 #define MANIFEST_DIRECTORY "/" INTERNAL_PREFIX "-manifest"
 /* The items of changes that intake_redo() has repeated, until a segment has these items. */
@@ -214,7 +215,8 @@ struct manifest_summary {
 /* `directory` is the place's own, for its intake log; NULL for a bucket. */
 enum outcome manifest_summarize(struct blocking, const char *directory, struct manifest_summary *,
     struct report *);
-uint64_t manifest_read_keep_days(struct blocking); /* of the last readable segment, or KEEP_DAYS */
+/* Return the retention of the last readable segment, or the defaults. */
+struct keep_settings manifest_read_retention(struct blocking);
 
 /* index.c, only for manifest.c */
 size_t index_replay(struct manifest *, struct view items);

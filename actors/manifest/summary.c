@@ -7,7 +7,6 @@
 #include "actors/manifest/manifest.h"
 
 #include "actors/manifest/intake.h"
-#include "conf/conf.h"
 
 enum { REDONE_BYTES_MAX = 64 << 20 };
 
@@ -112,22 +111,23 @@ manifest_summarize(struct blocking place, const char *directory, struct manifest
     return outcome;
 }
 
+/* A segment of 1.2 has no months. It looks like one with 0 months, so both get the default. */
 static bool
-take_keep_days(void *keep_days, const struct message_segment *segment, struct view items)
+take_retention(void *retention, const struct message_segment *segment, struct view items)
 {
     (void) items;
-    *(uint64_t *) keep_days = segment->keep_days;
+    *(struct keep_settings *) retention = (struct keep_settings){ segment->keep_days,
+        segment->keep_months ? segment->keep_months
+                             : retention_default_months(segment->keep_days) };
     return false;
 }
 
-uint64_t
-manifest_read_keep_days(struct blocking place)
+struct keep_settings
+manifest_read_retention(struct blocking place)
 {
-    uint64_t keep_days = UINT64_MAX;
-    struct report report;
-    const enum outcome outcome = manifest_each_segment(place, take_keep_days, &keep_days, &report);
+    struct keep_settings retention = { KEEP_DAYS, KEEP_MONTHS };
+    struct report ignored; /* a failed read must not turn versions off */
 
-    if (keep_days != UINT64_MAX)
-        return keep_days;
-    return outcome == DONE ? 0 : KEEP_DAYS; /* a failed read must not turn versions off */
+    manifest_each_segment(place, take_retention, &retention, &ignored);
+    return retention;
 }

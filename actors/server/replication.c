@@ -74,6 +74,7 @@ start_backup(struct server *s, const struct conf_backend *backend, struct report
     backend_args_of(s->conf, backend, &args.backend);
     args.backend.encrypted = (struct encrypted_args){ .keys = NULL };
     args.backend.keep_days = backend->keep_days;
+    args.backend.keep_months = backend->keep_months;
     *actor = actor_start(&backup_actor, backup_mailbox(backend, name), &args, report);
     free(indexes);
     return *actor ? DONE : REFUSED;

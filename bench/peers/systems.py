@@ -123,7 +123,7 @@ class Knarr(System):
                 'backups': {**self.mode, 'items': [item]}}}}))
 
     def backup(self):
-        return {'name': 'copy', 'backend': 'local', 'local': {'local_dir': self.home + '/copy'}}
+        return {'name': 'copy', 'backend': 'local', 'keep_days': 0, 'local': {'local_dir': self.home + '/copy'}}
 
     def start(self):
         self.configure(self.backup())
@@ -163,7 +163,7 @@ class KnarrWorker(Knarr):
         run('knarr', 'backup', 'allow', 'copy', home + '/key',
             env={**os.environ, 'OPENVIKING_CONFIG_FILE': home + '/ov.conf'})
         write(home + '/worker.conf', json.dumps({'server': endpoint, 'key': home + '/key',
-              'server_key': home + '/workers/server', 'backup': {**self.backup(), 'keep_days': 0}}))
+              'server_key': home + '/workers/server', 'backup': self.backup()}))
         self.spawn('server', 'knarrd', '--config', home + '/ov.conf')
         self.make_bucket()
         self.spawn('replica', 'knarr-worker', '--config', home + '/worker.conf')

@@ -173,7 +173,7 @@ def backlog(bench, store, place):
 
     def drain(i):
         where = bench.image.directory(bench.unique('backlog'))
-        settings = {'name': 'store', 'backend': 's3', 's3': {
+        settings = {'name': 'store', 'backend': 's3', 'keep_days': 0, 's3': {
             'bucket': store.bucket, 'endpoint': store.url, 'access_key': store.key, 'secret_key': store.secret,
             'prefix': f'backlog{i}'}}
         store.kill('client.rgw')

@@ -78,7 +78,7 @@ def command(server, *words):
 def filled_server(bench, target, tree):
     """Return a stopped server whose backup `new` has a copy of the tree."""
     name = bench.unique('promotion')
-    server = Server(bench.programs, bench.image.directory(name), backups=0, items=[{'name': 'new', **target.item(name + '-new')}])
+    server = Server(bench.programs, bench.image.directory(name), backups=0, items=[{'name': 'new', 'keep_days': 0, **target.item(name + '-new')}])
     with server:
         server.knarr('put', '-r', tree, ROOT + 'tree')
         server.drain()

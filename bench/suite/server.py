@@ -53,7 +53,7 @@ class Server:
         self.process = None
 
     def configure(self, sync, knarr):
-        items = [{'name': f'backup-{i}', 'backend': 'local', 'local': {'local_dir': path}}
+        items = [{'name': f'backup-{i}', 'backend': 'local', 'keep_days': 0, 'local': {'local_dir': path}}
                  for i, path in enumerate(self.backups)]
         items += self.items
         agfs = {'backend': 'local', 'knarr': {'http': False, 'endpoint': self.endpoint, **knarr}}

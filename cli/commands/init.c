@@ -237,7 +237,7 @@ set_up(struct setup *self)
     return outcome == DONE ? finish(self) : admin_end(outcome, &self->report);
 }
 
-static struct setup given = { .draft = { .port = -1, .keep_days = KEEP_DAYS } };
+static struct setup given = { .draft = { .port = -1 } };
 
 static const struct poptOption bucket_options[] = {
     { "s3-endpoint", 0, POPT_ARG_STRING, &given.draft.endpoint, 0, HELP_S3_ENDPOINT, "URL" },

@@ -22,6 +22,7 @@ struct joining {
     const struct invitation *invitation;
     char *config, *key, *secret, *server_key; /* absolute paths of the new files */
     char *place;
+    json_t *settings;
     char *text;  /* of the configuration */
     uid_t owner; /* the user of the package's service; or OWNER_UNCHANGED */
     bool may_expose;
@@ -64,9 +65,10 @@ compose(struct joining *self)
     self->key = memory_print("%s/%s.key", directory, name);
     self->secret = memory_print("%s_secret", self->key);
     self->server_key = memory_print("%s/%s.server", directory, name);
-    json = json_pack("{s:s, s:s, s:s, s:{s:s, s:s, s:i, s:{s:s}}}", "server", servers, "key",
-        self->key, "server_key", self->server_key, "backup", "name", name, "backend", "local",
-        "keep_days", KEEP_DAYS, "local", "local_dir", self->place);
+    json = json_pack("{s:s, s:s, s:s, s:{s:s, s:s, s:{s:s}}}", "server", servers, "key", self->key,
+        "server_key", self->server_key, "backup", "name", name, "backend", "local", "local",
+        "local_dir", self->place);
+    json_object_update(json_object_get(json, "backup"), self->settings);
     if (json && !strchr(directory, '$') && !strchr(self->place, '$'))
         text = json_dumps(json, JSON_INDENT(2));
     json_decref(json);
@@ -395,12 +397,12 @@ join_config_directory(void)
 
 enum outcome
 join(const struct invitation *invitation, const char *config, const char *directory,
-    bool may_expose, struct report *report)
+    json_t *settings, bool may_expose, struct report *report)
 {
     const bool is_root = geteuid() == 0;
     const struct passwd *service = is_root && !config ? getpwnam("knarr") : NULL;
-    struct joining self = { invitation, .owner = service ? service->pw_uid : OWNER_UNCHANGED,
-        .may_expose = may_expose };
+    struct joining self = { invitation, .settings = settings,
+        .owner = service ? service->pw_uid : OWNER_UNCHANGED, .may_expose = may_expose };
     enum outcome outcome;
 
     if (directory && address_require_local(directory, report) != DONE)

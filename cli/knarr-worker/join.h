@@ -12,14 +12,17 @@
 #include "base/bytes.h"
 #include "conf/invitation.h"
 
+#include <jansson.h>
+
 const char *join_config_directory(void); /* the default for this user; may begin with ~ */
 
 /*
  * Enrol at the server, write the keys and the configuration, and start the service if possible.
  * `config` is the file to write, `directory` the place of the backup; NULL: the default.
+ * `settings` go into the item of the backup.
  */
 enum outcome join(const struct invitation *, const char *config, const char *directory,
-    bool may_expose /* the directory to other users */, struct report *);
+    json_t *settings, bool may_expose /* the directory to other users */, struct report *);
 
 /*
  * Ask the server to allow `public_key` (Z85). After DONE, the invitation is used up. The body of

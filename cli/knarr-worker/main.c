@@ -19,6 +19,8 @@
 #include "cli/knarr-worker/join.h"
 #include "cli/knarr-worker/prune.h"
 #include "cli/knarr-worker/status.h"
+#include "cli/line/options.h"
+#include "cli/setup/retention.h"
 #include "conf/conf.h"
 
 #include <czmq.h>
@@ -67,7 +69,10 @@ serve(const struct conf *conf)
         .server = conf->worker.server,
         .backup = backup->name,
         .kind = backend_kind_find(backup->kind),
-        .backend = { .name = backup->name, .place = backup->place, .keep_days = backup->keep_days },
+        .backend = { .name = backup->name,
+            .place = backup->place,
+            .keep_days = backup->keep_days,
+            .keep_months = backup->keep_months },
         .key = conf->worker.key,
         .server_key = conf->worker.server_key,
         .config = realpath(conf->file, file),
@@ -93,7 +98,8 @@ serve(const struct conf *conf)
  * arguments of a process.
  */
 static int
-run_join(const char *line, const char *config, const char *directory, bool may_expose)
+run_join(const char *line, const char *config, const char *directory, json_t *retention,
+    bool may_expose)
 {
     struct invitation invitation;
     struct report report;
@@ -105,7 +111,7 @@ run_join(const char *line, const char *config, const char *directory, bool may_e
         fprintf(stderr, "knarr-worker: this is not a complete line of 'knarr backup invite'\n");
         return EXIT_USAGE;
     }
-    if (join(&invitation, config, directory, may_expose, &report) == DONE)
+    if (join(&invitation, config, directory, retention, may_expose, &report) == DONE)
         return EXIT_DONE;
     fprintf(stderr, "%sknarr-worker: %s\n", log_priority(LEVEL_ERROR),
         remedy_plain(remedy_make_printable(report.text)));
@@ -168,6 +174,7 @@ static const struct poptOption table[] = {
         "with --yes: also give up the versions that an alarm of the server holds", NULL },
     { "json", 0, POPT_ARG_NONE, &given.json, 0, "with 'status': print JSON", NULL },
     { "version", 0, POPT_ARG_NONE, &given.wants_version, 0, "print the version", NULL },
+    OPTIONS_UNDER("With 'join':", retention_options),
     POPT_AUTOHELP POPT_TABLEEND,
 };
 
@@ -176,7 +183,8 @@ static const struct poptOption table[] = {
     "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes [--give-up]]\n" \
     "       knarr-worker status [--config FILE] [--json]\n"                                 \
     "       knarr-worker replay --config FILE\n"                                            \
-    "       knarr-worker join LINE [--dir DIR] [--config FILE] [--yes]"
+    "       knarr-worker join LINE [--dir DIR] [--config FILE] [--yes]\n"                   \
+    "                              [--keep-days DAYS] [--keep-months MONTHS]"
 
 static int
 refuse_usage(void)
@@ -186,7 +194,7 @@ refuse_usage(void)
 }
 
 static int
-run(const char **words)
+run(const char **words, json_t *retention)
 {
     const bool joins = words && streq(words[0], "join") && words[1] && !words[2];
     const bool asks_status = words && streq(words[0], "status") && !words[1];
@@ -195,10 +203,10 @@ run(const char **words)
     struct conf *conf;
     int status;
 
-    if (given.gives_up && !given.yes)
+    if ((given.gives_up && !given.yes) || (json_object_size(retention) > 0 && !joins))
         return refuse_usage();
     if (joins && !given.before && !given.gives_up && !given.json)
-        return run_join(words[1], given.config, given.directory, given.yes);
+        return run_join(words[1], given.config, given.directory, retention, given.yes);
     if (asks_status && !given.before && !given.yes && !given.directory)
         return run_status(given.config, given.json);
     if (has_stray_word || !given.config || given.directory || given.json ||
@@ -223,18 +231,24 @@ main(int argc, char **argv)
 {
     poptContext context = poptGetContext(NULL, argc, (const char **) argv, table, 0);
     int status = EXIT_USAGE, problem;
+    struct report report;
+    json_t *retention;
 
     poptSetOtherOptionHelp(context, USAGE);
     problem = poptGetNextOpt(context);
+    retention = retention_from_options(&report);
     fault_install();
     if (problem < -1) {
         fprintf(stderr, "%s: %s\n", poptBadOption(context, 0), poptStrerror(problem));
     } else if (given.wants_version) {
         puts("knarr-worker " KNARR_VERSION);
         status = EXIT_DONE;
+    } else if (!retention) {
+        fprintf(stderr, "knarr-worker: %s\n", remedy_make_printable(report.text));
     } else {
-        status = run(poptGetArgs(context));
+        status = run(poptGetArgs(context), retention);
     }
+    json_decref(retention);
     poptFreeContext(context);
     free(given.config);
     free(given.directory);

@@ -70,6 +70,7 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .set_keep_days = m->set_keep_days,
         .keep_months = m->keep_months,
         .set_keep_months = m->set_keep_months,
+        .is_retention_known = m->is_retention_known,
         .versions_bytes = m->versions_bytes,
         .has_excludes = m->has_excludes,
         .is_paused = m->is_paused,

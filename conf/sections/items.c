@@ -1,6 +1,7 @@
 /* items - storage.agfs.backups.items[]: the list of backups. */
 
 #include "base/memory.h"
+#include "conf/retention.h"
 #include "conf/sections/kinds.h"
 #include "conf/sections/rules.h"
 #include "conf/sections/sections.h"
@@ -10,7 +11,7 @@ enum { NAME_BYTES = 128 };
 struct item {
     char *name, *backend;
     bool has_history;
-    uint64_t keep_days, away_days;
+    uint64_t keep_days, keep_months, away_days;
     struct conf_backend *backup; /* the result */
 };
 
@@ -123,7 +124,8 @@ static const struct key item_keys[] = {
     { ROW_TEXT("name", item, name, NULL) },
     { ROW_TEXT("backend", item, backend, NULL) },
     { ROW_FLAG("history", item, has_history, true) },
-    { ROW_NUMBER("keep_days", item, keep_days, 0, 0, 36500, "days") },
+    { ROW_NUMBER("keep_days", item, keep_days, KEEP_DAYS, 0, KEEP_DAYS_MAX, "days") },
+    { ROW_NUMBER("keep_months", item, keep_months, 0, 0, KEEP_MONTHS_MAX, "months") },
     { ROW_NUMBER("away_days", item, away_days, 0, 0, 3650, "days") },
     { ROW_ALLOWED("local", KEY_OBJECT), .may_be_null = true },
     { ROW_ALLOWED("localfs", KEY_OBJECT), .may_be_null = true },
@@ -180,20 +182,39 @@ check_remote_name(struct conf_reader *self, const struct json_path *at_item, con
 }
 
 static void
-check_keep_days(struct conf_reader *self, const struct json_path *at_item,
+refuse_retention(struct conf_reader *self, const struct json_path *where,
     const struct conf_backend *backup)
 {
-    const struct json_path where = { at_item, "keep_days", 0 };
-
-    if (strcmp(backup->kind, "remote") == 0)
-        complain(self, &where,
-            "the worker keeps the versions: set keep_days in the worker's configuration, in "
-            "'backup'");
+    if (backup_has_worker(backup))
+        complain(self, where,
+            "the worker keeps the versions: set %s in the worker's configuration, in 'backup'",
+            where->key);
     else if (backup->is_volatile)
-        complain(self, &where, "a '%s' backup cannot keep versions; 'local' and 's3' can",
+        complain(self, where, "a '%s' backup cannot keep versions; 'local' and 's3' can",
             backup->kind);
-    else if (!backup->receives)
-        complain(self, &where, "a backup without the operation 'write' gets no versions to keep");
+    else
+        complain(self, where, "a backup without the operation 'write' gets no versions to keep");
+}
+
+/* A backup that cannot keep versions gets no default, and is refused only if it asks for some. */
+static void
+set_retention(struct conf_reader *self, json_t *json, const struct json_path *where,
+    const struct item *item)
+{
+    struct conf_backend *backup = item->backup;
+
+    if (item->keep_days == 0)
+        return;
+    if (backup->receives && !backup->is_volatile && !backup_has_worker(backup)) {
+        backup->keep_days = item->keep_days;
+        backup->keep_months = json_object_get(json, "keep_months")
+            ? item->keep_months
+            : retention_default_months(item->keep_days);
+    } else if (json_is_integer(json_object_get(json, "keep_days"))) {
+        refuse_retention(self, &(struct json_path){ where, "keep_days", 0 }, backup);
+    } else if (item->keep_months > 0) {
+        refuse_retention(self, &(struct json_path){ where, "keep_months", 0 }, backup);
+    }
 }
 
 void
@@ -206,7 +227,6 @@ read_item(struct conf_reader *self, json_t *json, const struct json_path *where,
     set_defaults(&item_object, &item);
     read_object(self, json, where, &item_object, &item);
     item.backup->has_history = item.has_history;
-    item.backup->keep_days = item.keep_days;
     item.backup->away_days = item.away_days;
     if (json_is_object(json)) {
         require(self, json, where, "name");
@@ -220,8 +240,8 @@ read_item(struct conf_reader *self, json_t *json, const struct json_path *where,
         check_remote_name(self, where, item.name);
     if (kind)
         parameters_resolve(self, json, where, kind, item.backup);
-    if (kind && item.keep_days > 0)
-        check_keep_days(self, where, item.backup);
+    if (kind)
+        set_retention(self, json, where, &item);
     self->conf->has_read_backups |= item.backup->serves_reads;
     read_excludes(self, json, where, item.backup);
     free(item.name);

@@ -75,9 +75,6 @@ read_worker(struct conf_reader *self, json_t *json)
         complain(self, &where, "missing: the backup that this worker stores");
     else
         read_item(self, backup, &where, NULL);
-    /* An intruder at the server cannot remove a worker's versions, so versions are the default. */
-    if (conf->backup_count > 0 && !json_is_number(json_object_get(backup, "keep_days")))
-        conf->backups[0].keep_days = KEEP_DAYS;
     if (conf->backup_count > 0 && conf->backups[0].kind &&
         (strcmp(conf->backups[0].kind, "remote") == 0 || conf->backups[0].is_volatile))
         complain(self, &(struct json_path){ &where, "backend", 0 },

@@ -1,6 +1,6 @@
 /* actions - what the user can do with files.  An action returns true if the folder may have changed. */
 
-import { backupName, knarr, versionedBackups } from "./backups.js";
+import { backupName, keptMonths, knarr, versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
 import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
@@ -30,11 +30,12 @@ export const rename = ({ uri }) => askName(`Rename ${nameOf(uri)}`, "Rename", fo
 export async function remove(...entries) {
     const what = entries.length === 1 ? nameOf(entries[0].uri) : count(entries.length, "item");
     const [backup] = versionedBackups();
+    const months = backup && keptMonths(backup) ? `, or ${keptMonths(backup)} if they existed at the end of a month` : "";
     let hasBegun = false;
 
     await open(`Delete ${what}?`, [
         text("This deletes from the primary and from all backups.", entries.some((entry) => entry.isDir) ? " A folder is deleted with all its files." : ""),
-        text(backup ? `Backup '${backup.name}' keeps its copies as versions for ${count(backup.keep_days, "day")}.` : "This page cannot undo that."),
+        text(backup ? `Backup '${backup.name}' keeps its copies as versions for ${count(backup.keep_days, "day")}${months}.` : "This page cannot undo that."),
     ], { verb: "Delete", isDanger: true, async act() {
         hasBegun = true;
         for (const { uri, isDir } of entries)
@@ -78,7 +79,7 @@ export async function share({ uri }) {
 /* ---- versions --------------------------------------------------------------------------------- */
 
 export const explainVersions = () => open("No versions are available", [
-    text("No connected backup keeps versions. To keep replaced and deleted files for 30 days, run on the server:"),
+    text("No connected backup keeps versions. To keep replaced and deleted files, run on the server:"),
     commands(knarr(backupName() ? `config set backup.${backupName()}.keep_days 30` : "backup add NAME DIRECTORY"))]);
 
 export async function versions({ uri, isDeleted, isWatched }) {

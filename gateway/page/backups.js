@@ -12,6 +12,9 @@ export const knarr = (words) => statusCommand.replace("knarr status", () => `kna
 
 /* Return the backups with versions.  A backup that is paused or down may still answer. */
 export const versionedBackups = () => shown.filter((backup) => backup.keep_days > 0 && backup.state !== "away");
+
+/* Return the months that the backup keeps, as "12 months"; or "" if they reach no further than its days. */
+export const keptMonths = (backup) => backup.keep_months * 365 / 12 > backup.keep_days ? count(backup.keep_months, "month") : "";
 export const backupName = () => shown.find((backup) => ["local", "s3"].includes(backup.kind))?.name;
 
 const isFull = (space) => space !== null && space.free_bytes < space.total_bytes / 10;
@@ -102,7 +105,8 @@ function row(backup, admin) {
             make("small", {}, admin?.addresses[name]?.replace(/^::ffff:/, "")),
             backup.read_hits + backup.read_misses > 0
                 ? make("small", {}, `Read hits: ${numberFormat.format(backup.read_hits)}, misses: ${numberFormat.format(backup.read_misses)}`) : null,
-            backup.keep_days > 0 ? make("small", {}, `up to ${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`) : null),
+            backup.keep_days > 0 ? make("small", {}, `up to ${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`,
+                keptMonths(backup) && ` and ${keptMonths(backup)}`) : null),
         cell("State", make("span", { class: "state" }, icon(tone === "busy" && !copying.includes(state) ? "paused" : tone), state), stateNote(backup)),
         backup.pending > 0 ? cell("Pending", pending(backup), bytes(backup.pending_bytes) + speed) : cell("Pending", null),
         cell("Recovery point", recovery_point_s === null ? "none" : recovery_point_s === 0 ? "now" : `${duration(recovery_point_s)} ago`),

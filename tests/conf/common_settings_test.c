@@ -29,9 +29,11 @@ static const struct row {
 } rows[] = {
     { STORE ".s3.prefix", "\"other\"", "backup.s.s3.prefix;" },
     { STORE ".s3.bucket", "\"other\"", "backup.s.s3.bucket;" },
-    { STORE ".keep_days", "7", "backup.s.keep_days;" },
+    { STORE ".keep_days", "70", "backup.s.keep_days;" },
+    { STORE ".keep_months", "7", "backup.s.keep_months;" },
     { STORE ".history", "false", "backup.s.history;" },
-    { STORE ".operations", "[{\"operation\":\"read\",\"priority\":1}]", "backup.s.operations;" },
+    { STORE ".operations", "[{\"operation\":\"read\",\"priority\":1}]",
+        "backup.s.operations;backup.s.keep_days;backup.s.keep_months;" },
     { STORE ".excludes", "[{\"type\":\"FileOverSizePolicy\",\"max_size_mb\":5}]",
         "backup.s.excludes;" },
     { "storage.agfs.redirects",

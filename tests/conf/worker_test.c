@@ -33,7 +33,7 @@ the_server_and_the_backup_are_read(void)
     check(parsed.conf->worker.key[0] == '/' && strcmp(parsed.conf->worker.server_key, "/b") == 0);
     check(parsed.conf->backup_count == 1 && strcmp(parsed.conf->backups[0].name, "far") == 0);
     check(parsed.conf->backups[0].place[0] == '/');
-    check(parsed.conf->backups[0].keep_days == 30);
+    check(parsed.conf->backups[0].keep_days == 30 && parsed.conf->backups[0].keep_months == 12);
     parsed_free(&parsed);
     parsed =
         load_text("{" SERVER ", \"backup\": {\"name\": \"far\", \"keep_days\": 0, " PLACE "}}");

@@ -288,6 +288,7 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->set_keep_days = feed->versions.set_keep_days;
     lag->keep_months = feed->versions.keep_months;
     lag->set_keep_months = feed->versions.set_keep_months;
+    lag->is_retention_known = feed->versions.is_known;
     lag->versions_bytes = feed->versions.bytes;
     lag->has_excludes = rules_has_excludes(self->conf, b);
     lag->left_out = feed->record.older_files;

@@ -9,6 +9,7 @@
 #include "cli/commands/config/config.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
+#include "cli/setup/retention.h"
 #include "cli/setup/revision.h"
 #include "cli/setup/risks.h"
 #include "conf/changes.h"
@@ -18,7 +19,7 @@
 
 enum { ITEM_KEY_BYTES = 64, POLLS = 10, POLL_MS = 100, WORKER_PORT = 1935 };
 
-static char *keep_days, *s3_endpoint, *region, *access_key;
+static char *s3_endpoint, *region, *access_key;
 static int has_worker, port, is_rclone;
 
 static bool
@@ -72,8 +73,11 @@ end_adding(struct revision *revision, const char *name)
     added = &revision->conf->backups[revision->conf->backup_count - 1];
     text_line(stdout, "Added the backup '%s' at %s.", name, added->place);
     if (added->keep_days > 0)
-        printf("Deleted and overwritten files stay there for %u day%s.\n",
-            (unsigned) added->keep_days, added->keep_days == 1 ? "" : "s");
+        printf("Deleted and overwritten files stay there for %s.\n",
+            retention_describe((struct keep_settings){ added->keep_days, added->keep_months })
+                .text);
+    if (added->bucket && added->keep_months > 0)
+        puts("If the bucket has versioning, it keeps no month beyond its lifecycle rule.");
     if (added->bucket && !added->is_encrypted)
         text_advice(stdout, PLAIN_BUCKET_NOTICE "%s",
             revision->conf->encrypts || revision->conf->cluster.name ? "" : PLAIN_BUCKET_REMEDY);
@@ -83,12 +87,12 @@ end_adding(struct revision *revision, const char *name)
 }
 
 static enum exit_code
-add_disk(struct call *call)
+add_disk(struct call *call, json_t *retention)
 {
     const char *name = call->arguments[0];
     struct revision revision;
     struct report report;
-    uint64_t days;
+    json_t *item;
     char *path;
 
     if (address_require_local(call->arguments[1], &report) != DONE)
@@ -96,34 +100,30 @@ add_disk(struct call *call)
             "%s. For another machine, mount its share, or use --worker. For a bucket, give "
             "s3://BUCKET/PREFIX",
             report.text);
-    if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
-        return EXIT_USAGE;
     path = *call->arguments[1] ? places_absolute(call->arguments[1]) : NULL;
     if (!path)
         return call_usage(call, "'%s' is not a path of a directory", call->arguments[1]);
-    begin_adding(&revision, name,
-        json_pack("{s:s, s:s, s:I, s:{s:s}}", "name", name, "backend", "local", "keep_days",
-            (json_int_t) days, "local", "local_dir", path));
+    item = json_pack("{s:s, s:s, s:{s:s}}", "name", name, "backend", "local", "local", "local_dir",
+        path);
+    json_object_update(item, retention);
+    begin_adding(&revision, name, item);
     free(path);
     return end_adding(&revision, name);
 }
 
 static enum exit_code
-add_bucket(struct call *call)
+add_bucket(struct call *call, json_t *retention)
 {
     const char *name = call->arguments[0], *bucket = call->arguments[1] + strlen(URI_S3);
     const char *slash = strchr(bucket, '/');
     struct revision revision;
     char key[ITEM_KEY_BYTES];
-    uint64_t days;
-    json_t *item;
+    json_t *item =
+        json_pack("{s:s, s:s, s:{s:s%, s:s*, s:s*, s:s*, s:s*}}", "name", name, "backend", "s3",
+            "s3", "bucket", bucket, strcspn(bucket, "/"), "prefix", slash ? slash + 1 : NULL,
+            "endpoint", s3_endpoint, "region", region, "access_key", access_key);
 
-    if (!option_number(call, "--keep-days", keep_days, KEEP_DAYS, &days))
-        return EXIT_USAGE;
-    item = json_pack("{s:s, s:s, s:I, s:{s:s%, s:s*, s:s*, s:s*, s:s*}}", "name", name, "backend",
-        "s3", "keep_days", (json_int_t) days, "s3", "bucket", bucket, strcspn(bucket, "/"),
-        "prefix", slash ? slash + 1 : NULL, "endpoint", s3_endpoint, "region", region, "access_key",
-        access_key);
+    json_object_update(item, retention);
     if (is_rclone) /* concurrent writes leave wrong sizes in rclone's cache of directories */
         json_object_update_new(json_object_get(item, "s3"),
             json_pack("{s:s, s:b, s:i}", "directory_marker_mode", "none", "loses_metadata", true,
@@ -181,11 +181,19 @@ add_worker(struct call *call)
     return revision_end(&revision);
 }
 
-static const struct poptOption own_storage_options[] = {
-    { "keep-days", 0, POPT_ARG_STRING, &keep_days, 0,
-        "how long the backup keeps deleted and overwritten files (default: 30)", "DAYS" },
-    POPT_TABLEEND,
-};
+static enum exit_code
+add_own_storage(struct call *call, bool is_bucket)
+{
+    struct report report;
+    json_t *retention = retention_from_options(&report);
+
+    if (!retention)
+        return call_usage(call, "%s", report.text);
+    const enum exit_code code = is_bucket ? add_bucket(call, retention) : add_disk(call, retention);
+
+    json_decref(retention);
+    return code;
+}
 
 static const struct poptOption bucket_options[] = {
     { "s3-endpoint", 0, POPT_ARG_STRING, &s3_endpoint, 0, HELP_S3_ENDPOINT, "URL" },
@@ -205,7 +213,7 @@ static const struct poptOption worker_options[] = {
 };
 
 const struct poptOption backup_add_options[] = {
-    INCLUDE_OPTIONS(own_storage_options),
+    INCLUDE_OPTIONS(retention_options),
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
         "confirm a backup that is on the primary's disk, or that other users can read", nullptr },
     OPTIONS_UNDER("For a bucket:", bucket_options),
@@ -255,7 +263,10 @@ run_backup_add(struct call *call)
     if ((!is_bucket &&
             !options_refuse(call, bucket_options, "needs a bucket: s3://BUCKET/PREFIX")) ||
         (!has_worker && !options_refuse(call, worker_options, "needs --worker")) ||
-        (has_worker && !options_refuse(call, own_storage_options, "belongs to knarr-worker join")))
+        (has_worker &&
+            !options_refuse(call, retention_options,
+                "is the worker's choice. Leave it out here, and add it on the other machine "
+                "to: " CMD "knarr-worker join LINE" CMD_END)))
         return EXIT_USAGE;
-    return has_worker ? add_worker(call) : is_bucket ? add_bucket(call) : add_disk(call);
+    return has_worker ? add_worker(call) : add_own_storage(call, is_bucket);
 }

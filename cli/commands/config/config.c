@@ -9,6 +9,7 @@
 #include "cli/commands/folder/folder.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
+#include "cli/setup/retention.h"
 #include "cli/setup/revision.h"
 #include "conf/changes.h"
 #include "conf/text/edit.h"
@@ -150,6 +151,37 @@ print_value(const char *text)
     json_decref(value);
 }
 
+/* Return the worker's backup whose keep_days or keep_months the key names, or NULL. */
+static const struct conf_backend *
+find_worker_of(const struct conf *conf, const char *key)
+{
+    for (size_t b = 0; b < conf->backup_count; b++) {
+        AUTO_FREE char *days = memory_print(KEY_BACKUPS "['%s'].keep_days", conf->backups[b].name);
+        AUTO_FREE char *months =
+            memory_print(KEY_BACKUPS "['%s'].keep_months", conf->backups[b].name);
+
+        if (backup_has_worker(&conf->backups[b]) &&
+            (strcmp(key, days) == 0 || strcmp(key, months) == 0))
+            return &conf->backups[b];
+    }
+    return nullptr;
+}
+
+static enum exit_code
+print_worker_retention(const struct conf *conf, const struct conf_backend *backup, const char *key)
+{
+    const ptrdiff_t b = backup - conf->backups;
+    struct keep_settings found[BACKUPS_MAX];
+
+    if (!(retention_find(conf, found) >> b & 1))
+        return call_failed("this setting is in the configuration of the worker for '%s'. To see it "
+                           "here, the server must run, and the worker must have connected",
+            backup->name);
+    printf("%" PRIu64 "\n",
+        strcmp(strrchr(key, '.'), ".keep_days") == 0 ? found[b].days : found[b].months);
+    return EXIT_DONE;
+}
+
 /* Variables stay as they are written, because the server may have other values than our shell. */
 enum exit_code
 run_config_get(struct call *call)
@@ -164,11 +196,14 @@ run_config_get(struct call *call)
     key = full_key(conf, call->arguments[0]);
     conf_list_settings(conf, &settings);
     AUTO_FREE char *text = secrets_inline(conf->file, conf->text);
+    const struct conf_backend *at_worker = find_worker_of(conf, key);
 
     value = edit_get(text, key);
     if (!value)
         value = default_of(&settings, key);
-    if (value && strstr(value, "$" SECRETS_VARIABLE))
+    if (at_worker)
+        code = print_worker_retention(conf, at_worker, key);
+    else if (value && strstr(value, "$" SECRETS_VARIABLE))
         code =
             call_failed("%s has a secret that only root can read. Run the command with sudo", key);
     else if (value)

@@ -430,7 +430,7 @@ check_store(struct tested *self)
     doctor_check_service(self->doctor, &self->args, label_of(self, "service", label));
     doctor_check_lifecycle(self->doctor, &self->args, label_of(self, "lifecycle", label));
     if (self->conf->keep_days > 0)
-        doctor_check_versions(self->doctor, &self->args, self->conf->keep_days,
+        doctor_check_versions(self->doctor, &self->args, self->conf,
             label_of(self, "versions", label));
     doctor_check_speed(self->doctor, self->kind, self->backend, label_of(self, "speed", label));
     doctor_check_uploads(self->doctor, &self->args, label_of(self, "uploads", label));

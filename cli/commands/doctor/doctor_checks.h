@@ -108,9 +108,9 @@ const char *remedy_at_store(enum cause);
 void doctor_check_service(struct doctor *, const struct backend_args *, const char *label);
 void doctor_check_lifecycle(struct doctor *, const struct backend_args *, const char *label);
 
-/* Check that the bucket keeps versions for `keep_days` days. */
-void doctor_check_versions(struct doctor *, const struct backend_args *, uint64_t keep_days,
-    const char *label);
+/* Check that the bucket keeps versions as the backup's settings ask, and say how far they reach. */
+void doctor_check_versions(struct doctor *, const struct backend_args *,
+    const struct conf_backend *, const char *label);
 void doctor_check_speed(struct doctor *, const struct backend_kind *, struct backend *,
     const char *label);
 void doctor_check_uploads(struct doctor *, const struct backend_args *, const char *label);

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/health/health.h"
 #include "base/memory.h"
+#include "cli/setup/retention.h"
 
 #include <inttypes.h>
 
@@ -139,11 +140,13 @@ doctor_check_lifecycle(struct doctor *doctor, const struct backend_args *args, c
 }
 
 void
-doctor_check_versions(struct doctor *doctor, const struct backend_args *args, uint64_t keep_days,
-    const char *label)
+doctor_check_versions(struct doctor *doctor, const struct backend_args *args,
+    const struct conf_backend *backup, const char *label)
 {
-    const char *remedy = "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
-                         "NoncurrentDays as in keep_days";
+    const struct keep_settings wanted = { backup->keep_days, backup->keep_months };
+    const char *remedy =
+        "give the bucket a lifecycle rule NoncurrentVersionExpiration, with "
+        "NoncurrentDays of at least keep_days. The history reaches no further back";
     struct s3_retention keeping;
     struct report report;
     char lock[96] = "no Object Lock was found";
@@ -160,20 +163,25 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args, ui
             keeping.lock_days);
     if (!keeping.is_versioned)
         checks_pass(doctor->checks, label,
-            "knarr keeps copies of old files for %" PRIu64
-            " days. The bucket has no versioning, so its keys can destroy these copies",
-            keep_days);
+            "knarr keeps copies of old files for %s. The bucket has no versioning, so its keys can "
+            "destroy these copies",
+            retention_describe(wanted).text);
     else if (!keeping.is_expiry_known)
         checks_warn(doctor->checks, label, "give the keys the right s3:GetLifecycleConfiguration",
             "the bucket keeps versions, but its lifecycle rules cannot be read; %s", lock);
     else if (keeping.expiry_days == 0)
         checks_warn(doctor->checks, label, remedy, "the bucket keeps old versions for ever; %s",
             lock);
-    else if (keeping.expiry_days < keep_days)
+    else if (keeping.expiry_days < wanted.days)
         checks_warn(doctor->checks, label, remedy,
             "the bucket removes old versions after %" PRIu64 " days, but keep_days is %" PRIu64
             ". So knarr copies old files, and versions from before that rule end early",
-            keeping.expiry_days, keep_days);
+            keeping.expiry_days, wanted.days);
+    else if (keeping.expiry_days < retention_reach_days(wanted))
+        checks_pass(doctor->checks, label,
+            "the bucket keeps old versions for %" PRIu64
+            " days, so the history ends there, although keep_months is %" PRIu64 "; %s",
+            keeping.expiry_days, wanted.months, lock);
     else
         checks_pass(doctor->checks, label, "the bucket keeps old versions for %" PRIu64 " days; %s",
             keeping.expiry_days, lock);

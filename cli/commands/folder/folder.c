@@ -487,7 +487,8 @@ accept_losses(const struct call *call, const struct folder *folder, bool is_conf
         if (accepted.at->state.held == 0 || await_acceptance(call->knarr, accepted.at)) {
             print(accepted.at);
             text_line(notes,
-                "Accepted. Backups with keep_days keep the earlier versions for that many days.");
+                "Accepted. The earlier versions stay for as long as each backup's keep_days and "
+                "keep_months say.");
         } else {
             code = call_failed("the watcher has not confirmed that, perhaps because the folder "
                                "has just changed. To see what is left: " CMD

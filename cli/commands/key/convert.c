@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "cli/commands/verify.h"
 #include "cli/output/progress.h"
+#include "cli/setup/retention.h"
 #include "conf/changes.h"
 #include "transport/message.h"
 
@@ -163,26 +164,48 @@ audit_place(const struct conversion *self, const char *name, const struct messag
         audit_encrypted(self, name, m, audit, text);
 }
 
+/* Say how long the backup will keep its versions, which are plain or need a retired key. */
+static void
+tell_retention(const struct conf *conf, const char *name, struct bytes *text)
+{
+    const struct conf_backend *backup = conf_find_backup(conf, name);
+    struct keep_settings found[BACKUPS_MAX];
+
+    if (!backup)
+        return;
+    const ptrdiff_t b = backup - conf->backups;
+
+    if (retention_find(conf, found) >> b & 1 && found[b].days > 0)
+        audit_add_line(text, name, "such versions stay for %s%s", retention_describe(found[b]).text,
+            backup->bucket ? ". With versioning, the bucket's lifecycle rule decides" : "");
+}
+
 bool
 conversion_audit(struct conversion *self, struct audit *audit)
 {
     struct bytes answer = { NULL, 0, 0 }, text = { NULL, 0, 0 };
     const bool is_done = verify_keys(self->call, &answer);
     char *place = NULL;
+    bool has_old_versions = false; /* at `place` */
     struct message m;
 
     *audit = (struct audit){ .is_complete = is_done };
     for (struct view rest = bytes_view(&answer); message_next(&rest, &m);)
         if (m.tag == VERIFIED) {
+            if (has_old_versions)
+                tell_retention(self->conf, place, &text);
+            has_old_versions = m.verified.advice.length > 0;
             free(place);
             place = view_dup(m.verified.place);
             audit_place(self, place, &m.verified, audit, &text);
         } else if (view_is(m.counter.name, "retired")) {
-            audit->has_retired = true;
+            audit->has_retired = has_old_versions = true;
             audit_add_line(&text, place,
                 "files or kept versions with the retired key %.*s: %" PRIu64,
                 VIEW(m.counter.subject), m.counter.value);
         }
+    if (has_old_versions)
+        tell_retention(self->conf, place, &text);
     if (!self->is_rotation)
         leftovers_elsewhere(self->conf, &text);
     free(place);

@@ -163,7 +163,7 @@ free_port(struct move *self, unsigned port)
 
 /*
  * Put the new backup below the old place, because a place beside a mount point would be on another
- * disk.  The backup keeps versions, like a backup from `knarr backup add`.
+ * disk.
  */
 static void
 place_backup(struct move *self, json_t *item, const struct conf_backend *backup)
@@ -175,8 +175,6 @@ place_backup(struct move *self, json_t *item, const struct conf_backend *backup)
     const char *old = backup->bucket ? backup->bucket->prefix : backup->place;
     const char *place = move_text(self, "%s%s" BELOW_OLD_BACKUP, old, *old ? "/" : "");
 
-    if (backup->receives && (backup->bucket || strcmp(backup->kind, "local") == 0))
-        json_object_update_missing_new(item, json_pack("{s:i}", "keep_days", KEEP_DAYS));
     if (backup->bucket)
         json_object_set_new(section(item, key), "prefix", json_string(place));
     else if (strcmp(backup->kind, "local") == 0)

@@ -426,7 +426,8 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     utf8_make_printable(remedy_plain(failure.text));
     warn_of_kit(self, &kits, &failure);
     self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */
-    self->draft.keep_days = manifest_read_keep_days(place);
+    self->draft.retention = manifest_read_retention(place);
+    self->draft.has_retention = true;
     if (self->promotes)
         read_folder_file(&self->folders, place);
     if (recovery_suspects_kit(self) && self->kit.settings) {

@@ -380,6 +380,20 @@ minimal_item(const struct recovery *self)
     return json_array_get(json, 0);
 }
 
+/* The worker had these settings in its own file, so only the manifest knows them. */
+static enum outcome
+take_worker_retention(struct recovery *self, const struct conf_backend *backup)
+{
+    json_t *settings = retention_json(self->draft.retention);
+    enum outcome outcome = DONE;
+
+    for (const char *const *key = (const char *[]){ "keep_days", "keep_months", NULL };
+         *key && outcome == DONE; key++)
+        outcome = set_in_item(self, backup, *key, json_incref(json_object_get(settings, *key)));
+    json_decref(settings);
+    return outcome;
+}
+
 /* Give the backup the kind and the parameters of the place. Its rules stay. */
 static enum outcome
 replace_parameters(struct recovery *self, const struct conf_backend *backup)
@@ -393,8 +407,7 @@ replace_parameters(struct recovery *self, const struct conf_backend *backup)
         outcome =
             set_in_item(self, backup, kind, json_incref(json_object_get(minimal_item(self), kind)));
     if (outcome == DONE && backup_has_worker(backup))
-        outcome = set_in_item(self, backup, "keep_days",
-            json_integer((json_int_t) self->draft.keep_days));
+        outcome = take_worker_retention(self, backup);
     return outcome;
 }
 
@@ -607,12 +620,16 @@ show_backup(const struct recovery *self, const struct conf_backend *backup)
 {
     const bool is_paused = !self->promotes && backup->receives && !backup->is_volatile &&
         strcmp(backup->name, self->draft.name) != 0;
-    char days[48] = "";
+    const struct keep_settings kept = { backup->keep_days, backup->keep_months };
+    char days[48] = "", months[48] = "";
 
     if (backup->keep_days > 0)
-        snprintf(days, sizeof days, ", versions for %" PRIu64 " days", backup->keep_days);
-    recovery_say(self, "    backup      %s: %s%s%s%s", backup->name,
-        backup_has_worker(backup) ? "at a worker" : backup->place, days,
+        snprintf(days, sizeof days, ", versions for %" PRIu64 " days", kept.days);
+    if (retention_reach_days(kept) > kept.days)
+        snprintf(months, sizeof months, " and %" PRIu64 " month%s", kept.months,
+            kept.months == 1 ? "" : "s");
+    recovery_say(self, "    backup      %s: %s%s%s%s%s", backup->name,
+        backup_has_worker(backup) ? "at a worker" : backup->place, days, months,
         backup->excludes ? ", with excludes" : "", is_paused ? "; paused" : "");
 }
 

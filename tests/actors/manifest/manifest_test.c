@@ -495,7 +495,8 @@ a_manifest_that_cannot_be_read_does_not_turn_versions_off(void)
     failing = *place.kind;
     failing.read = fail_to_read;
     check(manifest_read_keep_days(place) == 0);
-    check(manifest_read_keep_days((struct blocking){ &failing, place.backend, NULL }) == KEEP_DAYS);
+    check(manifest_read_retention((struct blocking){ &failing, place.backend, NULL }).days ==
+        KEEP_DAYS);
     end();
 }
 

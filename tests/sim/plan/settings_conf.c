@@ -68,19 +68,17 @@ backup_conf(const struct settings *s, unsigned backup)
 {
     char *place = place_conf(s, backup);
     const unsigned days = settings_is_remote(s, backup) ? 0 : settings_keep_days(s, backup);
-    char *term = days > 0 ? memory_print(", \"keep_days\": %u", days) : memory_copy("", 0);
-    char *text =
-        memory_print("{\"name\": \"%s\", %s%s%s%s%s}", settings_name(s, backup).text, place, term,
-            s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
-                                                         : "",
-            !(s->excludes >> backup & 1) ? ""
-                : s->rules_paths         ? ", \"excludes\": [{" BY_PATH "}]"
-                                         : ", \"excludes\": [{" BY_EXTENSION "}]",
-            s->serves_reads ? ", \"operations\": [{\"operation\": \"read\", \"priority\": 1}, "
-                              "{\"operation\": \"write\", \"priority\": 1}]"
-                            : "");
+    char *text = memory_print("{\"name\": \"%s\", %s, \"keep_days\": %u%s%s%s}",
+        settings_name(s, backup).text, place, days,
+        s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
+                                                     : "",
+        !(s->excludes >> backup & 1) ? ""
+            : s->rules_paths         ? ", \"excludes\": [{" BY_PATH "}]"
+                                     : ", \"excludes\": [{" BY_EXTENSION "}]",
+        s->serves_reads ? ", \"operations\": [{\"operation\": \"read\", \"priority\": 1}, "
+                          "{\"operation\": \"write\", \"priority\": 1}]"
+                        : "");
 
-    free(term);
     free(place);
     return text;
 }

@@ -71,7 +71,7 @@ def test_the_scheduled_scan_at_a_worker_repairs_a_bad_sector(site):
     site.disk("ext4", site.path("disk"))
     site.configure([FAR], knarr={"scan_interval_s": 1})
     site.start()
-    Worker(site, backup=backup("far", site.path("disk/b")))
+    Worker(site, backup=backup("far", site.path("disk/b"), keep_days=None))
     put(site, "a", CONTENT)
     site.in_sync()
     site.knarr("backup", "pause", "far")

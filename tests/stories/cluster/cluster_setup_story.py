@@ -283,7 +283,7 @@ def test_a_line_opens_no_backup(rig):
     os.chmod(rig.path("key_secret"), 0o600)
     os.mkdir(rig.path("out"))
     replace(rig.path("worker.conf"), json.dumps({"server": "tcp://" + rig.address("a", "node"), "key": rig.path("key"),
-                                                 "server_key": rig.path("server"), "backup": backup("far", rig.path("far"))}))
+                                                 "server_key": rig.path("server"), "backup": backup("far", rig.path("far"), keep_days=None)}))
     rig.spawn("out", [os.path.join(rig.programs, "knarr-worker"), "--config", rig.path("worker.conf")])
     until(lambda: "invitation_misused" in rig.log("a"), "the leader refuses the worker")
     assert "worker_joined" not in rig.log("a")

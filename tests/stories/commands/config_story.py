@@ -195,11 +195,11 @@ def test_commands_at_the_same_time_lose_no_change(site):
 
 
 def test_settings_are_set_and_unset_or_refused(site):
-    site.configure([backup("a", site.path("a")), backup("a.b", site.path("b"))])
+    site.configure([backup("a", site.path("a")), backup("a.b", site.path("b"), keep_days=None)])
     site.start()
     before = content_of(site.conf)
     site.knarr("config", "set", "backup.a.b.keep_days", "7", "server.root_api_key", "-", stdin=b'$HOME" \n')
-    until(lambda: site.status("a.b")["keep_days"] == 7, "the backup has opened with its new setting")
+    until(lambda: site.status("a.b")["set_keep_days"] == 7, "the backup has opened with its new setting")
     assert json.loads(content_of(site.conf))["server"] == {"root_api_key": '$HOME"'}
     assert b"$" not in content_of(site.conf)
     site.knarr("config", "unset", "storage.agfs.backups.items['a.b'].keep_days", "server.root_api_key")

@@ -519,7 +519,7 @@ def test_files_and_versions_that_only_seem_encrypted_survive_the_encryption(site
     site.knarr("put", "-", "gone", "--wait", stdin=FOREIGN + b"gone")
     before = moment(site)
     site.knarr("rm", "gone", "--wait")
-    has(site.knarr("key", "encrypt"), "not encrypted. To give up", DONE)
+    has(site.knarr("key", "encrypt"), "not encrypted. To give up", "such versions stay for ", DONE)
     serves(site, files)
     serves(site, {**files, "gone": FOREIGN + b"gone"}, "--at", before)
     site.knarr("verify", "--content")

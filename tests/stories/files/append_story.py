@@ -233,7 +233,7 @@ def test_import_appends_nothing_to_a_file_that_has_changed_since_its_record(site
 def begin_with_worker(site, **more):
     site.configure([{"name": "b1", "backend": "remote"}])
     site.start()
-    worker = Worker(site, backup=backup("b1", site.path("b1"), **more))
+    worker = Worker(site, backup=backup("b1", site.path("b1"), **{"keep_days": None, **more}))
     site.in_sync()
     put(site, "log", LOG)
     os.mkdir(site.path("source"))

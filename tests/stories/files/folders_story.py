@@ -98,7 +98,7 @@ def test_a_folder_is_added_listed_and_removed_with_one_command_each(site):
     assert [(one["path"], one["state"], one["complete_ns"] > 0) for one in listed] == [(site.path("source"), "watching", True)]
     if not AT_WORKERS:
         assert json.loads(site.knarr("backup", "list", "--json")) == \
-            [{"name": "b1", "backend": "local", "location": site.path("b1"), "keep_days": 30, "encrypted": False}]
+            [{"name": "b1", "backend": "local", "location": site.path("b1"), "keep_days": 30, "keep_months": 12, "encrypted": False}]
         has(site.knarr("backup", "list"), "b1", site.path("b1"))
     has(site.knarr("folder", "remove", "source"), "Its copy stays")
     until(lambda: not children(site), "the watcher ends")

@@ -54,6 +54,6 @@ def test_backup_add_checks_the_bucket_first_and_shows_no_secret(site):
             status, output = add(name, secret)
             assert (status, reason in output, content_of(site.conf)) == (1, True, before), output
         status, output = add(service.bucket + "/new", service.secret)
-        assert (status, "for 30 days" in output, b"keep_days" in content_of(site.conf)) == (0, True, True), output
+        assert (status, "for 30 days" in output) == (0, True), output
         has(output, "The bucket gets plain files", "knarr key encrypt")
         site.knarr("write", "a", "--content", "a", "--acks", "1")

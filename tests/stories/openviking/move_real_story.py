@@ -181,7 +181,7 @@ def test_openviking_moves_to_knarr_gets_a_deleted_resource_back_loses_its_disk_f
     program = os.environ.get("KNARR_OPENVIKING_0_5_2") or registries.openviking_server("0.5.2", site.directory)
     if not program:
         raise LeftOut("PyPI does not give OpenViking 0.5.2")
-    backups = {"sync_type": "sync", "write_ack_count": 1, "write_ack_timeout_ms": 3000, "items": [backup("b", site.path("b"))]}
+    backups = {"sync_type": "sync", "write_ack_count": 1, "write_ack_timeout_ms": 3000, "items": [backup("b", site.path("b"), keep_days=None)]}
     with Installation(site, {"backend": "local", "backups": backups}, "ann/.openviking", **models(), server={"root_api_key": "root"},
                       encryption={"enabled": True, "local": {"key_file": site.path("ann/.openviking/master.key")}}) as installation:
         try:

@@ -134,7 +134,7 @@ def test_open_databases_return_after_a_lost_disk_and_a_new_workspace_does_not_re
 def test_everything_in_the_workspace_returns_except_for_backups_keys_and_knarrs_own_files(site):
     """knarr's workspace, a backup and the root key lie deep in OpenViking's workspace, and a log never holds still."""
     data, key = site.path("home/data"), os.urandom(32).hex().encode() + b"\n"
-    items = [backup("b", site.path("b")), backup("inside", data + "/store/backup")]
+    items = [backup("b", site.path("b"), keep_days=None), backup("inside", data + "/store/backup", keep_days=None)]
     with Installation(site, {"backups": {"items": items}},
                       encryption={"enabled": True, "local": {"key_file": data + "/keys/root"}}) as installation:
         kept = {INDEX: b"index", "/at-the-top": b"1", "/store/beside": b"2", "/keys/root-of-all": b"3", "/bot/log/no.db": bytes(512)}
@@ -178,7 +178,7 @@ def test_everything_in_the_workspace_returns_except_for_backups_keys_and_knarrs_
 def test_a_root_key_in_the_workspace_is_not_saved_even_if_nothing_is_encrypted(site):
     """Nothing is encrypted, so a saved key would lie in each backup as plain text."""
     data = site.path("home/data")
-    with Installation(site, {"backups": {"items": [backup("b", site.path("b"))]}},
+    with Installation(site, {"backups": {"items": [backup("b", site.path("b"), keep_days=None)]}},
                       encryption={"enabled": False, "local": {"key_file": data + "/root"}}) as installation:
         put(data + "/root", os.urandom(32).hex().encode(), 0o600)
         put(data + INDEX, b"index", 0o600)
@@ -220,7 +220,7 @@ def test_a_plain_backup_brings_back_the_settings_the_files_and_the_index(site):
 
 
 def unencrypted(site):
-    installation = Installation(site, {"backups": {"items": [backup("b", site.path("b"))]}})
+    installation = Installation(site, {"backups": {"items": [backup("b", site.path("b"), keep_days=None)]}})
     put(installation.data + "/viking/_system/accounts.json", b"{}")
     put(installation.data + INDEX, os.urandom(1000))
     return installation
@@ -235,7 +235,7 @@ def test_commands_find_knarrs_configuration_through_ov_conf(site):
         conf = content_of(installation.conf)
         site.knarr("config", "set", "backup.b.keep_days", "40")
         assert content_of(installation.conf) == conf
-        has(content_of(installation.own).decode(), '"keep_days": 40', '"keep_days": 30')
+        has(content_of(installation.own).decode(), '"keep_days": 40')
         os.remove(installation.own)
         has(site.refused("status", code=2), "knarr.conf is missing")
 

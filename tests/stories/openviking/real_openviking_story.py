@@ -131,7 +131,7 @@ def test_openviking_hands_its_workspace_to_knarr_and_gets_it_back(version, site)
     self = Journey(site, version)
     self.every_setting_loads()
     if has_redirects:  # as in OpenViking's guide
-        first, later = backup("b", site.path("b")), {"name": "b", "backend": "local", "local": {"workspace": site.path("b")}}
+        first, later = backup("b", site.path("b"), keep_days=None), {"name": "b", "backend": "local", "local": {"workspace": site.path("b")}}
     else:
         first = later = {"name": "b", "backend": "local", "params": {"workspace": site.path("b")}}
     self.configure(first, YAML)

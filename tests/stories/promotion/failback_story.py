@@ -324,7 +324,7 @@ def lose_last_write(site):
 
 
 def start_old_machine(site, settings):
-    return Worker(site, backup=backup("home", site.path("old/viking")), environment={"OPENVIKING_CONFIG_FILE": site.path(settings)})
+    return Worker(site, backup=backup("home", site.path("old/viking"), keep_days=None), environment={"OPENVIKING_CONFIG_FILE": site.path(settings)})
 
 
 def add_worker(site):

@@ -472,7 +472,7 @@ def test_a_worker_on_the_old_disk_keeps_its_stages(site, is_encrypted):
     cut_power_after_large_writes(site, is_encrypted, account="default")
     os.rename(site.path("data/viking"), site.path("home"))
     recover_and_resume(site)
-    Worker(site, backup=backup("home", site.path("home")), environment={"OPENVIKING_CONFIG_FILE": site.path("none.conf")})
+    Worker(site, backup=backup("home", site.path("home"), keep_days=None), environment={"OPENVIKING_CONFIG_FILE": site.path("none.conf")})
     site.knarr("config", "set", "storage.agfs.backups.items[]", '{"name": "home", "backend": "remote"}')
     site.stop()
     site.start()

@@ -139,7 +139,7 @@ def test_paths_ports_and_variables_differ_on_the_new_machine(site):
 
 
 def test_plain_files_need_no_key_and_the_versions_keep_their_days(site):
-    configure(site)
+    configure(site, backup("a", site.path("a"), keep_days=365, keep_months=24))
     site.start()
     site.write("x", "old", "--wait")
     before = moment(site)
@@ -147,7 +147,7 @@ def test_plain_files_need_no_key_and_the_versions_keep_their_days(site):
     burn(site)
     replace(site.path("wrong.key"), "ab" * 32)
     has(recover(site, "--key", "wrong.key", code=1), "this root key opens none of the settings")
-    has(recover(site, "--dir", "files", "--port", "0"), "they need the root key", "do not come back", "365 days")
+    has(recover(site, "--dir", "files", "--port", "0"), "they need the root key", "do not come back", "365 days and 24 months")
     site.start()
     site.in_sync()
     assert (site.knarr("cat", "x"), site.knarr("cat", "x", "--at", before)) == ("new", "old")
@@ -480,7 +480,7 @@ def test_a_workers_backup_becomes_the_servers_and_fences_the_old_one(site):
         has(recover(site, "--key", key, "--config", "new.conf", "--dir", "new", source="eu", code=1), "still writes")
         site.in_sync()
         burn(site)
-    has(recover(site, "--key", key, source="eu"), "eu: %s, versions for 30 days" % site.path("eu"))
+    has(recover(site, "--key", key, source="eu"), "eu: %s, versions for 30 days and 12 months" % site.path("eu"))
     has(content_of(site.path("eu/.knarr-place")).decode(), "\npromoted ")
     site.start()
     site.write("y", "y", "--wait")

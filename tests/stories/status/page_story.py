@@ -152,14 +152,14 @@ def test_files_are_renamed_sorted_found_and_selected(site):
 
 def test_a_deleted_file_comes_back_and_is_shared(site):
     uri = "viking://resources/" + EVIL
-    serve(site, server={"root_api_key": "a root key"}, items=[backup("usb", site.path("usb"), keep_days=7)])
+    serve(site, server={"root_api_key": "a root key"}, items=[backup("usb", site.path("usb"), keep_days=7, keep_months=2)])
     for content in ("old", "newer"):
         site.write(uri, content, "--wait")
     site.knarr("rm", uri, "--wait")
     with browser(site) as tab:
         shows(tab, "h1", "This server needs a key")
         press(tab, user_key(site, "ann") + "\n")
-        shows(tab, "#backups", "7 days")
+        shows(tab, "#backups", "7 days and 2 months")
         assert (text(tab, "#scan"), text(tab, "#backup-rows button")) == ("", "")
         click(tab, "#deleted")
         for choice, size in ((":checked", "5 B"), ("label:last-of-type input", "3 B")):

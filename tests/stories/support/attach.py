@@ -128,7 +128,8 @@ def put(path, content, mode=0o600):
 
 def installed(site):
     """Encrypted, with a plain backup and a redirected file. OpenViking ignores local_dir."""
-    items = [backup("b", site.path("b")), backup("plain", site.path("plain"), encryption={"enabled": False})]
+    items = [backup("b", site.path("b"), keep_days=None),
+             backup("plain", site.path("plain"), keep_days=None, encryption={"enabled": False})]
     installation = Installation(site, {"backend": "local", "backups": {"sync_type": "async", "items": items},
                              "redirects": [{"type": "FileExtensionPolicy", "extensions": ["pdf"], "target": ["b"]}]},
                       encryption={"enabled": True, "local": {"key_file": "master.key"}}, vlm={"api_key": "${HOME}"})

@@ -14,6 +14,7 @@ from http.server import BaseHTTPRequestHandler
 from services import Ceph
 from support import MIB, Site, is_internal, same
 from support.s3_endpoint import Endpoint
+from support.site import item_with
 
 NOTES = "openviking/.knarr-uploads/"
 READS = [{"operation": "read", "priority": 1}, {"operation": "write", "priority": 1}]
@@ -27,7 +28,7 @@ LIFECYCLE = ("<LifecycleConfiguration><Rule><ID>old</ID><Filter><Prefix>openviki
 def store(service, name="store", prefix="openviking", **more):
     settings = {"bucket": service.bucket, "region": "us-east-1", "endpoint": service.url, "prefix": prefix,
                 "access_key": service.key, "secret_key": service.secret, **more.pop("s3", {})}
-    return {"name": name, "backend": "s3", "s3": settings, **more}
+    return item_with(**{"name": name, "backend": "s3", "s3": settings, **more})
 
 
 def objects(service, prefix="openviking/default/resources/"):

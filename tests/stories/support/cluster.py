@@ -211,7 +211,7 @@ class Rig(Cluster):
         os.makedirs(self.path("out"), exist_ok=True)
         replace(self.path("out/worker.conf"), json.dumps({
             "server": ",".join("ipc://" + self.path(name, "workers.sock") for name in NAMES),
-            "backup": backup("far", self.path("far"), **settings)}))
+            "backup": backup("far", self.path("far"), **{"keep_days": None, **settings})}))
         self.spawn("out", [os.path.join(self.programs, "knarr-worker"), "--config", self.path("out/worker.conf")])
 
     def files(self, name):

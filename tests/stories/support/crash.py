@@ -47,7 +47,7 @@ def configuration(directory, backups, acks, ack_timeout_ms=5000, reads=0,
         "retry_interval_ms": 50,
         "retry_backoff_base_ms": 10,
         "items": [
-            {"name": name, **({"backend": "s3", "s3": store} if name == STORE else
+            {"name": name, "keep_days": 0, **({"backend": "s3", "s3": store} if name == STORE else
                               {"backend": "local", "local": {"local_dir": place}}),
              **({"operations": READ_AND_WRITE} if reads else {})}
             for name, place in backups

@@ -31,19 +31,24 @@ def has_marks(output):
     return "\0" not in text and re.search(r"(\x7f|\\x7f|\\u007f)//[<=>{}~|!^]", text)
 
 
+def item_with(keep_days=0, **settings):
+    """A story's backup keeps no versions unless the story asks for them. With keep_days=None, it gets knarr's default."""
+    return settings if keep_days is None else {**settings, "keep_days": keep_days}
+
+
 def backup(name, directory, **more):
-    return {"name": name, "backend": "local", "local": {"local_dir": directory}, **more}
+    return item_with(**{"name": name, "backend": "local", "local": {"local_dir": directory}, **more})
 
 
 def flaky(name, directory, control):
     """A local backup that does as the file `control` says (backends/flaky.c)."""
-    return {"name": name, "backend": "flaky", "flaky": {"place": "local:%s?%s" % (directory, control)}}
+    return item_with(name=name, backend="flaky", flaky={"place": "local:%s?%s" % (directory, control)})
 
 
 class Workers:
     """The workers for KNARR_STORY_WORKERS. They run while the server or a command runs."""
 
-    OWN = ("backend", "local", "flaky", "keep_days")  # the settings that move to the worker
+    OWN = ("backend", "local", "flaky", "keep_days", "keep_months")  # the settings that move to the worker
 
     def __init__(self, site):
         self.site = site
@@ -54,7 +59,7 @@ class Workers:
         """Move the local backups to workers, and return the items for the server's configuration."""
         taken = [item for item in items if "local" in item or item.get("flaky", {}).get("place", "").startswith("local:")]
         self.wanted = [json.dumps({"server": "ipc://" + self.site.path("data/.knarr/workers.sock"), "backup": {
-            "keep_days": 0, **{key: item[key] for key in ("name", *self.OWN) if key in item}}}) for item in taken]
+            key: item[key] for key in ("name", *self.OWN) if key in item}}) for item in taken]
         return [{**{key: item[key] for key in item if key not in self.OWN}, "backend": "remote"} if item in taken else item
                 for item in items]
 

@@ -23,7 +23,7 @@ class Worker:
         self.environment = {**os.environ, **(environment or {})}
         self.conf = site.path(name + ".conf")
         settings = {"server": server or "ipc://" + site.path("data/.knarr/workers.sock"),
-                    "backup": backup("far", site.path("far")), **more}
+                    "backup": backup("far", site.path("far"), keep_days=None), **more}
         with open(self.conf, "w") as file:
             json.dump(settings, file)
         self.start()

@@ -1,13 +1,12 @@
 """`restore` and `recover --at` from buckets with and without versioning."""
 
-import json
 import os
 import re
 import shutil
 import urllib.parse
 
 from proxy import Proxy
-from support import ROOT, content_of, has, tree, until
+from support import ROOT, has, tree, until
 from support.buckets import LIFECYCLE, VERSIONING, objects, set_up, store
 from support.costs import Meter
 from support.encryption import SECRET, configure as encrypt, follow_advice
@@ -180,13 +179,13 @@ def test_encrypted_files_come_back_from_a_bucket_with_object_lock(site, service)
     assert service.ask("PUT", "/locked", x_amz_bucket_object_lock_enabled="true")[0] == 200
     set_up(service, "locked", "object-lock", LOCK)
     set_up(service, "locked", "lifecycle", LIFECYCLE % 9)
-    encrypt(site, store(service, "b", keep_days=7, s3={"bucket": "locked"}))
+    encrypt(site, store(service, "b", keep_days=7, keep_months=2, s3={"bucket": "locked"}))
     site.start()
     round_trip(site)
     browse_the_past(site, envelope=100, shares_content=False)
     site.knarr("put", "-", ROOT + "parts", "--wait", stdin=b"x" * (9 << 20))
     assert site.stop() == 0
-    has(site.knarr("doctor"), "old versions for 9 days", "Object Lock protects a version for 9 days")
+    has(site.knarr("doctor"), "old versions for 9 days, so the history ends there", "Object Lock protects a version for 9 days")
 
 
 def test_init_keeps_30_days_in_any_bucket(site, service):
@@ -196,8 +195,7 @@ def test_init_keeps_30_days_in_any_bucket(site, service):
                         "--bucket", service.bucket + "/" + name, "--s3-endpoint", s3["endpoint"],
                         "--access-key", s3["access_key"], stdin=s3["secret_key"].encode() + b"\n")
         assert done.returncode == 0, done.stdout + done.stderr
-        (item,) = json.loads(content_of(site.path(name)))["storage"]["agfs"]["backups"]["items"]
-        assert item.get("keep_days") == 30
+        assert site.knarr("config", "get", "--config", site.path(name), "backup.bucket.keep_days") == "30\n"
         set_up(service, service.bucket, "versioning", VERSIONING)
 
 

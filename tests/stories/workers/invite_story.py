@@ -184,7 +184,7 @@ def test_the_list_shows_workers_without_keys(site):
     site.start()
     assert [(row["state"], row["key"]) for row in listed(site)] == [("absent", "")]
     with open(site.path("far.conf"), "w") as file:
-        json.dump({"server": "ipc://" + site.path("data/.knarr/workers.sock"), "backup": backup("far", site.path("far"))},
+        json.dump({"server": "ipc://" + site.path("data/.knarr/workers.sock"), "backup": backup("far", site.path("far"), keep_days=None)},
                   file)
     start_worker(site, "knarr-worker --config " + site.path("far.conf"))
     listed_as(site, "connected")

@@ -569,7 +569,7 @@ def test_a_key_that_two_backups_share_works_only_for_the_first_backup(site):
     site.start()
     for name in ("near", "far"):
         Worker(site, "tcp://127.0.0.1:%d" % port, name, key=site.path("key"),
-               server_key=site.path("keys/server"), backup=backup(name, site.path(name)))
+               server_key=site.path("keys/server"), backup=backup(name, site.path(name), keep_days=None))
     site.write(ROOT + "a", "1")
     until(lambda: site.status("far")["pending"] == 0, "the first is in sync")
     until(lambda: site.status("near")["state"] == "down", "the other is down")
@@ -581,7 +581,7 @@ def test_a_key_that_two_backups_share_works_only_for_the_first_backup(site):
     site.knarr("backup", "revoke", "near")
     site.knarr("backup", "allow", "near", site.path("other"))
     Worker(site, "tcp://127.0.0.1:%d" % port, "near", key=site.path("other"),
-           server_key=site.path("keys/server"), backup=backup("near", site.path("near")))
+           server_key=site.path("keys/server"), backup=backup("near", site.path("near"), keep_days=None))
     site.in_sync()
 
 
