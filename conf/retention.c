@@ -6,10 +6,18 @@ retention_default_months(uint64_t days)
     return days < KEEP_DAYS ? 0 : KEEP_MONTHS;
 }
 
+/* Two months have at most 61 days, except for July and August, and for December and January. */
+uint64_t
+retention_months_days(uint64_t months)
+{
+    return months > 0 ? (months * 61 + 1) / 2 + 1 : 0;
+}
+
+/* A folder's first copy may date from the start of the oldest month. */
 uint64_t
 retention_reach_days(struct keep_settings self)
 {
-    const uint64_t days_of_months = self.months * 365 / 12;
+    const uint64_t days_of_months = self.months > 0 ? retention_months_days(self.months + 1) : 0;
 
     return self.days > 0 && days_of_months > self.days ? days_of_months : self.days;
 }

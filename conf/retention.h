@@ -18,7 +18,9 @@ struct keep_settings {
 /* Return the default of keep_months. Whoever has asked for less than a month does not get a year. */
 uint64_t retention_default_months(uint64_t days);
 
-/* Return the age of the oldest state that stays, with months of average length. */
+/* Return a number of days that no run of so many months exceeds. */
+uint64_t retention_months_days(uint64_t months);
+/* Return the age beyond which nothing stays. */
 uint64_t retention_reach_days(struct keep_settings);
 
 /* Return an object with the settings that differ from their defaults, for a backup's item. */

@@ -73,7 +73,7 @@ journal_after_batch(void *arg)
     if (!self->standby)
         due = earlier(due, own_work(self));
     due = earlier(due, offload_work(self));
-    feeds_work(self, changes_lack_space(self), folders_lag_ns(self));
+    feeds_work(self, changes_lack_space(self), folders_lag_ns(self), folders_first_copy_ns(self));
     checkpoint_consider(self);
     due = earlier(due, group_due_ms(self));
     dirty_ms = self->dirty_ms; /* a job may ask for a checkpoint */

@@ -1,5 +1,6 @@
 #include "actors/manifest/history.h"
 
+#include "actors/manifest/thinning.h"
 #include "backends/place/place.h"
 
 #include <inttypes.h>
@@ -18,6 +19,12 @@ history_point_has(uint64_t arrival, const struct message_item *row)
 {
     return row_is_live(row) && row->arrival <= arrival &&
         (row->origin.length == 0 || arrival < row->end_arrival);
+}
+
+bool
+history_is_month(const struct message_item *point, const struct message_segment *head)
+{
+    return head->keep_months > 0 && point->end_use_ns + head->keep_days * DAY_NS <= head->use_ns;
 }
 
 bool

@@ -8,6 +8,8 @@
  * *prior*, at least until a recovery point has passed the successor. These, tombstones and some
  * recovery points then stay for the retention period, keep_days, which may be zero.
  *
+ * The points from the ends of the months stay longer, for keep_months, and their rows with them.
+ *
  * Such a recovery point is a *kept point*, and the newest one is *in force*. The functions here
  * find these items, and need only a manifest. query.h answers readers with them, and
  * actors/backup/versions/versions.h writes and removes the items.
@@ -33,6 +35,9 @@ const char *history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES]);
 
 /* True if the point with this arrival has the present or old row. No point has a tombstone. */
 bool history_point_has(uint64_t arrival, const struct message_item *row);
+
+/* True if the kept point has outlasted keep_days in a history with months. */
+bool history_is_month(const struct message_item *point, const struct message_segment *head);
 
 /*
  * True if a new series has reached a point without this row. The row has then ended with the start

@@ -562,7 +562,8 @@ item_kept_point(const struct message_segment *head, char *path, uint64_t use_ns,
             .since_ns = head->point_ns,
             .end_ns = head->point_end_ns,
             .end_use_ns = use_ns,
-            .period_ns = period_ns } };
+            .period_ns = period_ns,
+            .is_first_copy = head->is_first_copy } };
 }
 
 struct message_item

@@ -25,6 +25,8 @@ prune_reaches(const struct prune_scope *scope, struct view path, uint64_t time_n
 bool
 prune_covers(const struct prune_scope *scope, const struct message_item *old)
 {
+    if (scope->last_arrival > 0)
+        return old->end_arrival <= scope->last_arrival && old->end_use_ns <= scope->last_use_ns;
     return prune_reaches(scope, old->origin, old->end_ns);
 }
 
@@ -173,6 +175,23 @@ loses_last_version(struct prune_cache *cache, const char *path)
     return is_lost;
 }
 
+/* Count the points beyond keep_days whose state had ended in the scope. */
+static uint64_t
+count_months(struct manifest *manifest, const struct prune_scope *scope)
+{
+    struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
+    const struct message_item *point = &pages.item.row;
+    uint64_t count = 0;
+
+    while (!scope->path[0] && manifest_next_page(manifest, &pages))
+        while (item_pages_next(&pages))
+            count += history_is_month(point, &manifest->head) &&
+                point->since_ns >= manifest->head.months_ns &&
+                MAX(point->since_ns + 1, point->end_ns) <= scope->before_ns;
+    item_pages_fini(&pages);
+    return count;
+}
+
 void
 prune_describe_losses(struct manifest *manifest, const struct prune_scope *scope,
     struct fiber *fiber, char text[REPORT_TEXT_BYTES])
@@ -181,6 +200,7 @@ prune_describe_losses(struct manifest *manifest, const struct prune_scope *scope
     const struct item_search next = { ITEMS_OLD_BELOW, "/", .after = path };
     struct item old = { .path = NULL };
     struct prune_cache cache = { manifest, scope, .known = NULL };
+    const uint64_t months = count_months(manifest, scope);
     uint64_t files = 0;
 
     for (unsigned count = 1; !fiber_is_cancelled(fiber) && manifest_first(manifest, next, &old);
@@ -195,4 +215,7 @@ prune_describe_losses(struct manifest *manifest, const struct prune_scope *scope
     prune_cache_fini(&cache);
     snprintf(text, REPORT_TEXT_BYTES, "%" PRIu64 " file%s would be gone altogether", files,
         files == 1 ? "" : "s");
+    if (months > 0)
+        snprintf(text + strlen(text), REPORT_TEXT_BYTES - strlen(text),
+            ", and so would %" PRIu64 " monthly recovery point%s", months, months == 1 ? "" : "s");
 }

@@ -12,6 +12,11 @@
 struct prune_scope {
     const char *path; /* with all paths below; "": all paths */
     uint64_t before_ns;
+    /*
+     * For a month that a full place gives up. The rows must instead have ended by this arrival and
+     * this time of use, which no wrong clock can stretch over the year. 0: `before_ns` counts.
+     */
+    uint64_t last_arrival, last_use_ns;
 };
 
 /* True if the scope has this path and this time. Pure. */
@@ -41,7 +46,7 @@ void prune_cache_fini(struct prune_cache *);
 /* Return the bytes of the scope's content, without the content that was kept after `last_arrival`. */
 uint64_t prune_measure(struct manifest *, const struct prune_scope *, uint64_t last_arrival,
     struct fiber *);
-/* Say how many deleted files would lose their last version. */
+/* Say how many deleted files would lose their last version, and how many months would go. */
 void prune_describe_losses(struct manifest *, const struct prune_scope *, struct fiber *,
     char text[REPORT_TEXT_BYTES]);
 

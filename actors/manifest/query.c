@@ -58,8 +58,14 @@ history_is_same_change(const struct message_item *one, const struct message_item
 
 /* Take the points in the order of arrival. After a wrong clock, their times are in no order. */
 static void
-add_point(struct history_span *span, struct history_point point, uint64_t at_ns)
+add_point(struct history_span *span, const struct message_segment *head, struct history_point point,
+    uint64_t at_ns)
 {
+    const uint64_t usable_ns =
+        point.is_month ? point.since_ns : MAX(point.since_ns, head->complete_ns);
+
+    if (span->first_ns == 0 || usable_ns < span->first_ns)
+        span->first_ns = usable_ns;
     if (point.since_ns <= at_ns && point.since_ns >= span->point.since_ns) {
         span->point = point;
         span->next_point = (struct history_point){ .arrival = 0 };
@@ -89,11 +95,8 @@ has_missed_tombstones(const struct history *self, const struct history_span *spa
 }
 
 static struct history_span
-span_at(const struct history *self, const struct history_query *query)
+points_around(struct manifest *manifest, uint64_t at_ns, bool is_of_snapshot)
 {
-    struct manifest *manifest = self->manifest;
-    const uint64_t at_ns = query->at_ns;
-    const bool is_of_snapshot = path_is_in_snapshot(view_of(query->path));
     const struct message_segment *head = &manifest->head;
     struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
     const struct message_item *kept = &pages.item.row;
@@ -102,19 +105,44 @@ span_at(const struct history *self, const struct history_query *query)
     while (manifest_next_page(manifest, &pages))
         while (item_pages_next(&pages))
             if (!is_of_snapshot || thinning_keeps_snapshot(kept->period_ns))
-                add_point(&span,
-                    (struct history_point){ kept->arrival, kept->seq, kept->since_ns,
-                        kept->end_ns },
+                add_point(&span, head,
+                    (struct history_point){ kept->arrival, kept->seq, kept->since_ns, kept->end_ns,
+                        history_is_month(kept, head) && kept->since_ns >= head->months_ns },
                     at_ns);
     item_pages_fini(&pages);
     if (head->point_arrival > 0)
-        add_point(&span,
+        add_point(&span, head,
             (struct history_point){ head->point_arrival, head->point_seq, head->point_ns,
-                head->point_end_ns },
+                .end_ns = head->point_end_ns },
             at_ns);
+    return span;
+}
+
+struct history_point
+history_last_point(struct manifest *manifest, uint64_t at_ns)
+{
+    return points_around(manifest, at_ns, /* is_of_snapshot: */ false).point;
+}
+
+static struct history_span
+span_at(const struct history *self, const struct history_query *query)
+{
+    const uint64_t at_ns = query->at_ns;
+    const struct message_segment *head = &self->manifest->head;
+    struct history_span span =
+        points_around(self->manifest, at_ns, path_is_in_snapshot(view_of(query->path)));
+    const bool is_month = span.point.is_month && head->series != 0;
+
+    if (is_month) /* it was the primary's state for an instant at least */
+        span.point.end_ns = MAX(span.point.end_ns, span.point.since_ns + 1);
     span.reached_ns = MAX(span.next_point.since_ns, MAX(span.point.since_ns, span.point.end_ns));
-    if (at_ns < head->complete_ns || head->series == 0 || has_missed_tombstones(self, &span, query))
+    if (is_month && (query->is_consistent || at_ns < span.point.end_ns))
+        return span;
+    if (at_ns < head->complete_ns || head->series == 0 ||
+        has_missed_tombstones(self, &span, query)) {
+        span.month_ns = is_month ? span.point.since_ns : 0;
         span.point = (struct history_point){ .arrival = 0 };
+    }
     return span;
 }
 

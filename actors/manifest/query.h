@@ -7,6 +7,10 @@
  * answer. In an answer, every row has the client's path as its `path`, and no `origin`. Only a file
  * or a directory that has ended has an `end_arrival`.
  *
+ * Beyond keep_days, a history has only the points of its months. Such a point answers for the time
+ * in which the primary had its state. For any later time before the next point, the span names it, so
+ * that the reader can ask again.
+ *
  * OpenViking's snapshot (base/names/object.h) appears only if you ask for its own path, and then
  * comes from the newest point that has kept it. Unfinished S3 uploads never appear, because no
  * backup gets their parts.
@@ -29,6 +33,7 @@ struct history_point {
     uint64_t arrival; /* 0: no such point */
     uint64_t seq, since_ns;
     uint64_t end_ns; /* the primary had no further change before this time; 0: unknown */
+    bool is_month;   /* it has outlasted keep_days, and still has all its rows */
 };
 
 /* How a backup's history lies around the time. */
@@ -36,6 +41,7 @@ struct history_span {
     struct history_point point,
         next_point;      /* the newest up to the time; the first after the time */
     uint64_t reached_ns; /* the backup had all rows at this time. A caller may know a later time */
+    uint64_t month_ns, first_ns; /* as in PAST_BACKUP. With `month_ns`, there is no `point` */
 };
 
 struct history_page {
@@ -67,6 +73,9 @@ bool history_query_has(const struct history_query *, struct view path);
 bool history_query_skip_tree(const struct history_query *, char path[PATH_BYTES_MAX + 1]);
 /* True if the rows are one change of a path, perhaps in two forms or from two backups. */
 bool history_is_same_change(const struct message_item *, const struct message_item *);
+
+/* Return the newest kept point up to the time, even if some of its rows may be gone. */
+struct history_point history_last_point(struct manifest *, uint64_t at_ns);
 
 /* Fill a zeroed or used page. */
 void history_page(const struct history *, const struct history_query *, struct history_page *);

@@ -1,7 +1,10 @@
 #include "actors/manifest/thinning.h"
 
+#include "conf/retention.h"
+
 #include <stddef.h>
 #include <sys/param.h>
+#include <time.h>
 
 uint64_t
 thinning_use_between(uint64_t earlier_ns, uint64_t now_ns)
@@ -36,6 +39,23 @@ thinning_keeps_snapshot(uint64_t period_ns)
 }
 
 uint64_t
+thinning_months_ns(uint64_t months)
+{
+    return retention_months_days(months) * DAY_NS;
+}
+
+uint64_t
+thinning_month_end_ns(uint64_t wall_ns)
+{
+    struct tm day;
+
+    gmtime_r(&(time_t){ (time_t) (wall_ns / SECOND_NS) }, &day);
+    return (uint64_t) timegm(
+               &(struct tm){ .tm_year = day.tm_year, .tm_mon = day.tm_mon + 1, .tm_mday = 1 }) *
+        SECOND_NS;
+}
+
+uint64_t
 thinning_retention_end_ns(const struct retention *r, uint64_t end_ns)
 {
     return MAX(end_ns + r->keep_ns, r->is_suspended ? r->now_ns + HOUR_NS : 0);
@@ -54,6 +74,24 @@ thinning_of_point(const struct retention *r, uint64_t period_ns, uint64_t end_ns
     if (period_ns >= DAY_NS)
         return thinning_retention_end_ns(r, end_ns);
     return period_ns >= HOUR_NS ? end_ns + MIN(2 * DAY_NS, r->keep_ns) : first_hour(r, end_ns);
+}
+
+/*
+ * The next point may date from any other month, even an earlier one. So a clock that jumps makes a
+ * point too many, but takes none away.
+ */
+uint64_t
+thinning_of_month(const struct retention *r, const struct month_facts *f)
+{
+    const uint64_t month_end_ns = thinning_month_end_ns(f->since_ns);
+    const bool ends_month = thinning_month_end_ns(f->next_ns) != month_end_ns;
+    const uint64_t rest_of_month_ns = ends_month ? 0 : month_end_ns - f->since_ns;
+    const uint64_t until_ns =
+        f->end_ns + MIN(rest_of_month_ns + thinning_months_ns(r->keep_months), r->limit_ns);
+
+    if (r->keep_months == 0 || !(ends_month || f->is_first_copy) || until_ns <= r->certain_ns)
+        return 0;
+    return MAX(until_ns, r->now_ns + HOUR_NS);
 }
 
 /*
@@ -88,6 +126,9 @@ thinning_of_tombstone(const struct retention *r, const struct tombstone_facts *f
 
     if (f->is_of_snapshot) /* no point has a tombstone */
         return f->is_passed ? 0 : r->now_ns + 1;
+    /* Without the newest tombstone, a month's row would look like the path's last word. */
+    if (f->earlier_until_ns > r->now_ns && (f->ends_kept_row || f->is_newest))
+        return f->earlier_until_ns + 1;
     if (f->ends_kept_row || !f->is_passed)
         return r->now_ns + 1 + MIN(DAY_NS, r->keep_ns);
     /* At either end of a path's rows, a tombstone is the only trace of the missing versions. */

@@ -7,6 +7,8 @@
  *
  *     stays for            what
  *     -----------------    -----------------------------------------------------------
+ *     keep_months          the last daily point of each month (UTC); the first point
+ *                            with a new folder's whole copy, which goes with its month
  *     keep_days            the point in force at each day's end; a path's first three
  *                            and last three versions that end on each day; a version
  *                            that a recovery has left out
@@ -14,8 +16,8 @@
  *     an hour, if there    the point in force at each second's end; every version
  *       is space
  *
- * Nothing stays longer than keep_days, the retention period, except for the last recovery point. So
- * with a retention of zero, a version ends as soon as a recovery point has passed it.
+ * Nothing but the months and the last recovery point stays longer than keep_days, the retention
+ * period. So with a retention of zero, a version ends as soon as a recovery point has passed it.
  *
  * So after an attack, a busy path loses at most an hour's work, or a day's work if two days pass
  * before anybody notices.
@@ -25,7 +27,8 @@
  *
  * All these times are *times of use*. That clock follows the backup's own wall clock, but it never
  * goes back, and it skips the days without a session. So neither a wrong date nor months in a
- * drawer can end all versions at once.
+ * drawer can end all versions at once. The calendar only says which point ends a month, and never
+ * when that point goes.
  */
 #include "base/names/history_scope.h"
 #include <stdbool.h>
@@ -49,6 +52,9 @@ struct retention {
     uint64_t now_ns;
     bool is_full;
     bool is_suspended; /* a loss is not accepted yet: the retention does not end */
+    uint64_t keep_months;
+    uint64_t limit_ns; /* a bucket's lifecycle rule removes content after so long; or UINT64_MAX */
+    uint64_t certain_ns; /* a time of use that no crash can take back; only this ends a month */
 };
 
 /*
@@ -63,9 +69,23 @@ uint64_t thinning_period_ns(uint64_t begin_ns, uint64_t end_ns);
 /* Return true if a kept point with this period has OpenViking's snapshot. */
 bool thinning_keeps_snapshot(uint64_t period_ns);
 
+/* Return a time that is at least as long as any run of so many months. */
+uint64_t thinning_months_ns(uint64_t months);
+/* Return the start of the next month, for a time of the wall clock. */
+uint64_t thinning_month_end_ns(uint64_t wall_ns);
+
 /* Each of the following returns the time until which the item stays at least. Ask again then. */
 
 uint64_t thinning_of_point(const struct retention *, uint64_t period_ns, uint64_t end_ns);
+
+struct month_facts {
+    uint64_t end_ns;
+    uint64_t since_ns, next_ns; /* the wall clock's times of this daily point and of the next one */
+    bool is_first_copy;
+};
+
+/* For a daily point whose retention period has ended. */
+uint64_t thinning_of_month(const struct retention *, const struct month_facts *);
 
 struct version_facts {
     uint64_t end_ns;
@@ -85,7 +105,8 @@ struct tombstone_facts {
     bool ends_kept_row;
     bool is_newest; /* of its path */
     bool is_of_snapshot;
-    bool is_oldest; /* of its path */
+    bool is_oldest;            /* of its path */
+    uint64_t earlier_until_ns; /* kept points have the path's previous row until then; or 0 */
 };
 
 uint64_t thinning_of_tombstone(const struct retention *, const struct tombstone_facts *);

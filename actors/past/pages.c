@@ -5,6 +5,8 @@
 
 #include "actors/encryption/mac.h"
 
+#include <sys/param.h>
+
 struct cursor {
     struct view rest;
     struct item last, next; /* of one path; without a path once the page has ended */
@@ -29,6 +31,19 @@ past_is_covered(const struct history_page *pages, size_t count, const struct his
             (query->is_consistent || pages[i].span.reached_ns >= query->at_ns))
             return true;
     return false;
+}
+
+/* A backup that has been away since may have a later point than that month's. */
+uint64_t
+past_month_ns(const struct history_page *pages, size_t count, const struct history_query *query)
+{
+    uint64_t month_ns = 0, point_ns = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        month_ns = MAX(month_ns, pages[i].span.month_ns);
+        point_ns = MAX(point_ns, pages[i].span.point.since_ns);
+    }
+    return month_ns > 0 && !past_is_covered(pages, count, query) ? MAX(month_ns, point_ns) : 0;
 }
 
 /*

@@ -44,6 +44,12 @@ size_t past_base(const struct history_page *, size_t count);
 /* Return true if some backup's history begins before the time and reaches up to it. */
 bool past_is_covered(const struct history_page *, size_t count, const struct history_query *);
 
+/*
+ * Return the time to ask for instead, if no backup covers this one, but some backup has the point of
+ * an earlier month. Otherwise return 0.
+ */
+uint64_t past_month_ns(const struct history_page *, size_t count, const struct history_query *);
+
 /* Return true if the row ended before the span's point, even if no successor is known. */
 bool past_has_ended(const struct message_item *, const struct history_span *);
 

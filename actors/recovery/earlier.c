@@ -23,7 +23,7 @@
 struct earlier {
     struct recovery_run *run;
     struct fiber *fiber;
-    const struct recovery_time *time;
+    struct recovery_time time;
     struct recovery_source *backups;
     size_t count;
     struct history_page pages[BACKUPS_MAX];
@@ -175,7 +175,7 @@ static void
 add_versions(struct earlier *self, const char *path, enum history_scope scope)
 {
     const struct conf *conf = self->run->conf;
-    struct history_query query = query_of(self->time, path, scope);
+    struct history_query query = query_of(&self->time, path, scope);
     char after[PATH_BYTES_MAX + 1] = "";
 
     query.after = after;
@@ -265,7 +265,7 @@ static enum outcome
 conclude(struct earlier *self, struct report *report)
 {
     struct recovery_run *run = self->run;
-    const struct history_query query = query_of(self->time, "/", SCOPE_TREE);
+    const struct history_query query = query_of(&self->time, "/", SCOPE_TREE);
     const size_t base = past_base(self->pages, self->count);
     char time[MOMENT_BYTES], since[MOMENT_BYTES];
 
@@ -295,13 +295,40 @@ conclude(struct earlier *self, struct report *report)
     return check_key(self, report);
 }
 
+/* Between the ends of two months, take the earlier one. */
+static void
+choose_month(struct earlier *self)
+{
+    const struct history_query query = query_of(&self->time, "/", SCOPE_PATH);
+    uint64_t month_ns, next_ns = UINT64_MAX;
+
+    for (size_t i = 0; i < self->count; i++) {
+        struct history_span *span = &self->pages[i].span;
+
+        if (!source_tells_past(self->run, &self->backups[i]))
+            continue;
+        *span = earlier_span(self->run, &self->backups[i]);
+        span->reached_ns = MAX(span->reached_ns, self->backups[i].idle_until_ns);
+        if (span->next_point.arrival > 0)
+            next_ns = MIN(next_ns, span->next_point.since_ns);
+    }
+    month_ns = past_month_ns(self->pages, self->count, &query);
+    for (size_t i = 0; i < self->count; i++)
+        history_page_fini(&self->pages[i]);
+    if (month_ns == 0)
+        return;
+    self->time.at_ns = month_ns;
+    self->run->summary.next_month_ns = next_ns < UINT64_MAX ? next_ns : 0;
+}
+
 enum outcome
 earlier_load(struct recovery_run *run, struct fiber *fiber, struct report *report)
 {
-    struct earlier self = { run, fiber, run_time(run), &run->sources[SOURCE_BACKUPS],
+    struct earlier self = { run, fiber, *run_time(run), &run->sources[SOURCE_BACKUPS],
         .count = run->source_count - SOURCE_BACKUPS };
     enum outcome outcome;
 
+    choose_month(&self);
     add_snapshot(&self);
     add_versions(&self, "/", SCOPE_TREE);
     outcome = conclude(&self, report);

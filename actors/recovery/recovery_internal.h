@@ -223,6 +223,8 @@ struct summary {
     struct amount planned, done;  /* the progress */
     struct amount found, fetched; /* all files of the result; the files that were read for it */
     uint64_t moment_ns, recovery_ns;
+    uint64_t
+        next_month_ns; /* the time lay between the ends of two months, and this is the later; or 0 */
     bool has_right_key_copy;
     bool has_refusals; /* some paths are missing because the destination cannot store them */
     bool has_unreported_objects; /* damaged ones in a bucket, of which no running server learns */

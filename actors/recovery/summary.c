@@ -306,12 +306,12 @@ json_result(const struct recovery_run *run)
     for (unsigned i = SOURCE_BACKUPS; i < run->source_count; i++)
         if (run->sources[i].has_supplied)
             json_array_append_new(read, json_string(run->sources[i].name));
-    return json_pack("{sb sb so sI sI so so sI sI so}", "ok", is_ok(run), "key_copy",
+    return json_pack("{sb sb so sI sI sI so so sI sI so}", "ok", is_ok(run), "key_copy",
         self->has_right_key_copy, "backups", read, "moment_ns", (json_int_t) self->moment_ns,
-        "recovery_point_ns", (json_int_t) self->recovery_ns, "found", json_amount(self->found),
-        "fetched", json_amount(self->fetched), "spent_ms",
-        (json_int_t) (clock_ms() - self->began_ms), "expected_ms", (json_int_t) expected_ms(self),
-        "notes", notes);
+        "recovery_point_ns", (json_int_t) self->recovery_ns, "next_month_ns",
+        (json_int_t) self->next_month_ns, "found", json_amount(self->found), "fetched",
+        json_amount(self->fetched), "spent_ms", (json_int_t) (clock_ms() - self->began_ms),
+        "expected_ms", (json_int_t) expected_ms(self), "notes", notes);
 }
 
 char *

@@ -7,7 +7,7 @@
  * it whether a server may use the place.
  *
  *     6d0d3c1e-8f5a-4c1e-9a55-0d6a1f6a2b10          the place's own id
- *     format 1                                      of the marker, and of knarr's other files here
+ *     format 2                                      of the marker, and of knarr's other files here
  *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
  *     role backup cold                              or: role primary
  *     escaped #%+?@                                 in a backup: how its names are spelled
@@ -57,7 +57,7 @@
 #define PLACE_MARKER "/" PLACE_MARKER_NAME
 
 enum {
-    MARKER_FORMAT = 1,
+    MARKER_FORMAT = 2, /* a program that knows only 1 would let the months expire */
     PLACE_ID_BYTES = 37, /* a uuid and the NUL */
     MARKER_NAME_BYTES = 129,
     MARKER_USER_BYTES = 256,

@@ -7,6 +7,7 @@
 #include "base/health/loss.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "base/names/moment.h"
 #include "base/names/shell.h"
 #include "base/names/size.h"
 #include "base/names/url.h"
@@ -396,6 +397,10 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
     if (backup->is_in_cloud_mount)
         add(health, HEALTH_CLOUD_MOUNT, backup->name, NULL, "backup '%s' " CLOUD_MOUNT_TROUBLE,
             backup->name);
+    if (backup->shortened_ns > 0)
+        add(health, HEALTH_HISTORY_SHORTENED, backup->name, nullptr,
+            "backup '%s' was full, so its history reaches back only to %s", backup->name,
+            moment_print_second(backup->shortened_ns, (char[MOMENT_BYTES]){}));
 }
 
 /* ---- all backups together ------------------------------------------------------------------ */

@@ -81,7 +81,7 @@ static bool
 measure_row(void *context, uint64_t before_ns, struct prune_row *row)
 {
     struct reader *reader = context;
-    const struct prune_scope scope = { reader->path, before_ns };
+    const struct prune_scope scope = { reader->path, .before_ns = before_ns };
 
     row->bytes = prune_measure(&reader->manifest, &scope, ARRIVAL_MAX, NULL);
     prune_describe_losses(&reader->manifest, &scope, NULL, row->losses);

@@ -23,7 +23,7 @@ struct options {
     char *timeout, *acks;
     char *content, *from_file, *mode, *offset, *limit, *depth, *size;
     char *consistency, *min_seq;
-    int append, recursive, all, is_long, parents, ignore_case, consistent, deleted;
+    int append, recursive, all, is_long, parents, ignore_case, consistent, deleted, overwrite;
     char *uri, *on;
     const char *at, *since, *from, *versions_before;
     int check, parent;

@@ -19,9 +19,10 @@
 
 static struct {
     struct earlier_time time; /* at_ns 0: the present */
-    struct bytes warnings;    /* why each backup does not cover the time; each with a NUL */
-    struct bytes failed;      /* the backups whose failure is printed; each with a NUL */
-    struct text_set *gaps;    /* the names that we have printed */
+    struct earlier_months months;
+    struct bytes warnings; /* why each backup does not cover the time; each with a NUL */
+    struct bytes failed;   /* the backups whose failure is printed; each with a NUL */
+    struct text_set *gaps; /* the names that we have printed */
     bool is_uncertain, has_closed_directory;
 } past;
 
@@ -76,7 +77,11 @@ note_backup(void *context, const struct earlier_backup *backup)
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
         : backup->point_ns == 0               ? "has no complete history of that time"
                                 : "has not caught up to that time. See " CMD "knarr status" CMD_END;
-    char *warning = memory_print("'%s' %s", backup->name, lack);
+    const bool is_too_early = backup->keep_days > 0 && backup->first_ns > past.time.at_ns;
+    char time[TEXT_FIELD_BYTES];
+    char *warning = memory_print("'%s' %s%s%s", backup->name, lack,
+        is_too_early ? "; its history begins at " : "",
+        is_too_early ? text_time(backup->first_ns, time) : "");
 
     self->backups++;
     self->has_versions |= backup->keep_days > 0;
@@ -131,22 +136,26 @@ check_backups(struct knarr *knarr)
 }
 
 static void
-note_point(void *has_point, const struct earlier_backup *backup)
+note_point(void *found, const struct earlier_backup *backup)
 {
-    *(bool *) has_point |= backup->keep_days > 0 && backup->point_ns > 0;
+    struct earlier_backup *self = found;
+
+    self->month_ns = backup->month_ns;
+    self->covers |= backup->keep_days > 0 && backup->point_ns > 0;
 }
 
 void
 past_warn_if_too_early(struct knarr *knarr, uint64_t since_ns)
 {
-    bool has_point = false;
+    struct earlier_backup found = {};
     struct earlier_listing listing = { { since_ns, .backup = options.from }, "/", SCOPE_PATH,
-        skip_entry, note_point, .context = &has_point };
+        skip_entry, note_point, .context = &found };
     struct knarr_result result;
 
-    if (earlier_list(knarr, &listing, &result) == KNARR_DONE && !has_point)
-        call_notice(
-            "the history begins after that time, so the list may lack the earliest changes");
+    if (earlier_list(knarr, &listing, &result) == KNARR_DONE && !found.covers)
+        call_notice("%s, so the list may lack the earliest changes",
+            found.month_ns > 0 ? "only the ends of the months are kept from that time"
+                               : "the history begins after that time");
     knarr_result_clear(&result);
 }
 
@@ -198,6 +207,24 @@ choose_time(struct knarr *knarr, const char *path, struct period period)
     return found.since_ns;
 }
 
+/* Between the ends of two months, take the earlier one. With --overwrite, the user has to choose. */
+static bool
+choose_month(struct knarr *knarr, const char *path)
+{
+    const bool is_single = *path && !options.consistent && !options.has_several;
+    struct knarr_result result;
+    char before[TEXT_FIELD_BYTES], after[TEXT_FIELD_BYTES];
+
+    past.months = earlier_find_months(knarr, past.time, is_single ? path : nullptr, &result);
+    if (past.months.before_ns > 0)
+        past.time.at_ns = past.months.before_ns;
+    if (past.months.before_ns > 0 && !options.overwrite)
+        call_notice("only the ends of the months are kept from that time, so you get the state of "
+                    "%s; the next one is from %s",
+            text_time(past.months.before_ns, before), text_time(past.months.after_ns, after));
+    return call_end(&result) == EXIT_DONE;
+}
+
 /* `period` NULL: now. */
 static bool
 begin(struct call *call, const char *uri, const struct period *period)
@@ -213,7 +240,7 @@ begin(struct call *call, const char *uri, const struct period *period)
         past.time = (struct earlier_time){ period ? choose_time(call->knarr, path, *period)
                                                   : clock_wall_ns(),
             options.consistent, options.from };
-        if (check_backups(call->knarr))
+        if ((!period || choose_month(call->knarr, path)) && check_backups(call->knarr))
             return true;
     }
     past.time.at_ns = 0;
@@ -248,6 +275,12 @@ enum exit_code
 past_exit_code(enum exit_code code)
 {
     return code == EXIT_DONE && (past.is_uncertain || past.gaps) ? EXIT_FAILED : code;
+}
+
+struct earlier_months
+past_months(void)
+{
+    return past.months;
 }
 
 struct earlier_time
@@ -303,7 +336,7 @@ past_may_replace(struct knarr *knarr, const char *uri, const char *local_path,
         result);
     if (result->outcome != KNARR_DONE)
         return false;
-    if (is_sure || !watched_path_is_in_folder(knarr, local_path))
+    if ((is_sure && past.months.before_ns == 0) || !watched_path_is_in_folder(knarr, local_path))
         return true;
     report_set(&report, REFUSED, CAUSE_CONFLICT,
         "%s stays, because no backup is sure of its version at that time. To take the newest one "

@@ -55,6 +55,8 @@ bool past_may_replace(struct knarr *, const char *uri, const char *local_path,
 enum knarr_outcome past_visit_rows(struct knarr *, const char *path, enum history_scope,
     enum history_rows, bool (*visit)(void *context, const struct earlier_entry *), void *context,
     struct knarr_result *);
+/* Return the two months' ends between which --at lies, or zeros. The earlier one is the chosen time. */
+struct earlier_months past_months(void);
 /* Return the time to read from. Call after past_connect() or past_connect_now(). */
 struct earlier_time past_chosen_time(void);
 

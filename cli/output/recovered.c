@@ -85,6 +85,9 @@ print_result(const struct recovered *self, const json_t *result)
     else if (recovery_ns > 0 && self->is_ok && !may_differ_from_point)
         printf(", a recovery point");
     putchar('\n');
+    if (number(result, "next_month_ns") > 0)
+        printf("only the ends of the months are kept from that time; the next one is from %s\n",
+            text_time(number(result, "next_month_ns"), text));
     if (!self->workspace)
         printf("expected time: about %s, plus the time to write the new primary\n",
             text_duration(number(result, "expected_ms") + 999, text));

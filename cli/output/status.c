@@ -6,10 +6,13 @@
 #include "cli/output/folders.h"
 #include "cli/output/health.h"
 #include "cli/output/text.h"
+#include "conf/retention.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <time.h>
 
 static void
 print_oldest(const struct knarr_backup_status *status)
@@ -41,20 +44,28 @@ static void
 print_versions(const struct knarr_backup_status *status, bool has_alarm)
 {
     const bool is_worker = strcmp(status->kind, "remote") == 0;
-    char bytes[TEXT_FIELD_BYTES];
+    const struct keep_settings set = { status->set_keep_days, status->set_keep_months };
+    const uint64_t days_since_1970 = (uint64_t) time(nullptr) / 86400 - 1; /* no age is higher */
+    const bool has_fewer_days = set.days < status->keep_days;
+    char bytes[TEXT_FIELD_BYTES],
+        months[sizeof ", and each month's end for 18446744073709551615 months"] = "";
 
+    if (status->keep_months > 0)
+        snprintf(months, sizeof months, ", and each month's end for %" PRIu64 " %s",
+            status->keep_months, status->keep_months == 1 ? "month" : "months");
     if (status->versions_bytes > 0)
-        printf("    up to %s of versions, kept for %" PRIu64 " %s\n",
+        printf("    up to %s of versions, kept for %" PRIu64 " %s%s\n",
             size_text(status->versions_bytes, bytes), status->keep_days,
-            status->keep_days == 1 ? "day" : "days");
-    if (status->set_keep_days < status->keep_days && !has_alarm)
+            status->keep_days == 1 ? "day" : "days", months);
+    if ((has_fewer_days || set.months < status->keep_months) && !has_alarm)
         text_advice(stdout,
-            "    keep_days was lowered, but versions are still kept for the longer time. To "
+            "    %s was lowered, but versions are still kept for the longer time. To "
             "give up the older ones, first see what that would free%s: " CMD
             "%s%s%s --versions-before %" PRIu64 "d" CMD_END "%s",
-            is_worker ? ", at the worker" : "",
+            has_fewer_days ? "keep_days" : "keep_months", is_worker ? ", at the worker" : "",
             is_worker ? "sudo knarr-worker --config /etc/knarr/" : "knarr backup prune ",
-            status->backup, is_worker ? ".conf" : "", status->set_keep_days,
+            status->backup, is_worker ? ".conf" : "",
+            MIN(retention_reach_days(set), days_since_1970),
             is_worker ? " (if its configuration is elsewhere, name that file)" : "");
 }
 

@@ -137,6 +137,7 @@ earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const cha
 {
     struct past_of_tree past = { .written_ns = 0 };
     uint64_t first_ns = UINT64_MAX, left_out = 0;
+    struct earlier_months months = {};
     struct removal removal;
 
     read_past(&past, knarr, time, path, result);
@@ -149,7 +150,12 @@ earlier_before_deletion(struct knarr *knarr, struct earlier_time time, const cha
     }
     bytes_free(&past.removals);
     /* A backup that lags may know of no removal yet. */
-    return (struct earlier_deletion){ first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns,
+    time.at_ns = first_ns < UINT64_MAX ? first_ns - 1 : past.written_ns;
+    /* Of a deletion long ago, we know for certain only the month's end before it. */
+    if (result->outcome == KNARR_DONE)
+        months = earlier_find_months(knarr, time, nullptr, result);
+    return (struct earlier_deletion){ months.before_ns >= MAX(past.written_ns, 1) ? months.before_ns
+                                                                                  : time.at_ns,
         left_out };
 }
 

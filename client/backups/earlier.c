@@ -126,7 +126,7 @@ on_message(void *context, const struct message *message, struct texts *texts)
     if (self->listing->on_backup)
         self->listing->on_backup(self->listing->context,
             &(struct earlier_backup){ texts_add(texts, m->name), texts_add(texts, m->failure),
-                m->keep_days, m->point_ns, m->next_ns, m->covers });
+                m->keep_days, m->point_ns, m->next_ns, m->covers, m->month_ns, m->first_ns });
     return READ_ON;
 }
 
@@ -150,4 +150,35 @@ earlier_list(struct knarr *session, struct earlier_listing *listing, struct knar
     pages_read(&pages, result);
     listing->is_uncertain |= !progress.is_covered;
     return result->outcome;
+}
+
+static void
+note_months(void *context, const struct earlier_backup *backup)
+{
+    struct earlier_months *self = context;
+
+    self->before_ns = backup->month_ns;
+    if (backup->next_ns > 0 && (self->after_ns == 0 || backup->next_ns < self->after_ns))
+        self->after_ns = backup->next_ns;
+}
+
+static bool
+note_certain_file(void *months, const struct earlier_entry *found)
+{
+    if (found->exists && !found->entry.is_directory && !found->is_unsure)
+        *(struct earlier_months *) months = (struct earlier_months){};
+    return true;
+}
+
+struct earlier_months
+earlier_find_months(struct knarr *session, struct earlier_time time, const char *file,
+    struct knarr_result *result)
+{
+    struct earlier_months found = {};
+    struct earlier_listing listing = { { time.at_ns, .backup = time.backup }, file ? file : "/",
+        SCOPE_PATH, note_certain_file, note_months, .context = &found };
+
+    return earlier_list(session, &listing, result) == KNARR_DONE && found.before_ns > 0
+        ? found
+        : (struct earlier_months){};
 }

@@ -36,6 +36,8 @@ struct earlier_backup {
      */
     uint64_t keep_days, point_ns, next_ns;
     bool covers;
+    uint64_t month_ns; /* as `before_ns` in struct earlier_months; the same for all backups */
+    uint64_t first_ns; /* its history begins at this time; 0: it has none */
 };
 
 /* One version of a path, or its absence if `exists` is false. */
@@ -84,6 +86,16 @@ struct earlier_listing {
 
 /* Pass each entry to `on_entry`. The callbacks may use the connection. */
 enum knarr_outcome earlier_list(struct knarr *, struct earlier_listing *, struct knarr_result *);
+
+/* Beyond keep_days, the backups keep only the recovery points from the ends of the months. */
+struct earlier_months {
+    uint64_t before_ns,
+        after_ns; /* of the two points around a time; 0: it lies between no such two */
+};
+
+/* Find these points. With a `file`, which may be NULL, there are none if its version of the time is certain. */
+struct earlier_months earlier_find_months(struct knarr *, struct earlier_time, const char *file,
+    struct knarr_result *);
 
 /*
  * List the last version of each path that the primary lacks now, even if no backup has heard of the

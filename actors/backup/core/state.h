@@ -143,18 +143,19 @@ struct rounds {
  * catalog. It can become a recovery point once all its files are durable.
  */
 struct point_candidate {
-    uint64_t seq, wall_ns;             /* as in OFFERED */
-    uint64_t arrival, since_ns;        /* as in a row */
-    uint64_t newest_seq;               /* above `seq` if later changes had ended out of order */
-    uint64_t end_ns;                   /* the time of the next change; 0: unknown */
-    uint64_t position, mac, folder_ns; /* as in OFFERED */
+    uint64_t seq, wall_ns;      /* as in OFFERED */
+    uint64_t arrival, since_ns; /* as in a row */
+    uint64_t newest_seq;        /* above `seq` if later changes had ended out of order */
+    uint64_t end_ns;            /* the time of the next change; 0: unknown */
+    uint64_t position, mac, folder_ns, first_copy_ns; /* as in OFFERED */
 };
 
 struct recovery_point {
     struct bytes candidates; /* for the next recovery point, oldest first */
     struct point_candidate
         reached; /* the recovery point in the head, if this session has reached it */
-    struct point_candidate first; /* the first complete candidate of a history without a point */
+    struct point_candidate
+        first; /* the first complete candidate of a history, or with a new folder */
     struct point_candidate offered,
         announced;       /* the last candidate; the last with only announced rows */
     uint64_t newest_seq; /* the highest seq of all offered rows */
@@ -173,6 +174,7 @@ struct expiry {
     bool is_due;
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
     uint64_t freed_bytes;   /* since the last line in the log */
+    bool wants_room;        /* a change has found no space since the last reviews */
     bool has_adopted;       /* priors_adopt_unlisted() has succeeded in this session */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };

@@ -34,6 +34,8 @@ void point_note_row(struct backup *, const struct item *old, const struct item *
 bool point_may_skip(const struct backup *, const struct item *old, const struct item *new);
 void point_note_skipped(struct backup *, const struct item *old, const struct item *new);
 void point_advance(struct backup *); /* update the head, for the next segment */
+/* True if the candidate has a new folder's whole copy, and no point has had that yet. */
+bool point_has_first_copy(const struct message_segment *head, const struct point_candidate *);
 /* Fill in the head as it will be after all present jobs. False: they lead to no recovery point. */
 bool point_after_jobs(struct backup *, struct message_segment *);
 bool point_has_news(const struct backup *); /* the head's point differs from the durable one */

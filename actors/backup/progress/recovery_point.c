@@ -141,7 +141,8 @@ point_note_offered(struct backup *backup, const struct message_offered *m)
         return;
     self->offered = (struct point_candidate){ m->seq, m->wall_ns, backup_next_arrival(backup),
         backup_since_ns(backup, m->wall_ns), .newest_seq = MAX(m->seq, self->newest_seq),
-        .position = m->position, .mac = m->mac, .folder_ns = m->folder_ns };
+        .position = m->position, .mac = m->mac, .folder_ns = m->folder_ns,
+        .first_copy_ns = m->first_copy_ns };
     candidate = self->offered;
     /* A history begins as early as possible: with the change that has led to its first point. */
     if (backup->manifest.head.point_arrival == 0 && self->newest_seq == m->seq &&
@@ -224,6 +225,13 @@ is_recovery_point(const struct backup *self, const struct point_candidate *candi
         head->recovery_ns == candidate->wall_ns;
 }
 
+bool
+point_has_first_copy(const struct message_segment *head, const struct point_candidate *candidate)
+{
+    return candidate->arrival > head->point_arrival && candidate->first_copy_ns > 0 &&
+        candidate->first_copy_ns != head->first_copy_ns;
+}
+
 /*
  * Make the newest complete candidate the recovery point of the next segment. A row that still
  * awaits its OFFERED has come after all candidates, and so delays none.
@@ -244,8 +252,9 @@ point_advance(struct backup *self)
         self->point.lacks_room = self->rounds.is_full;
     while (count > 0 && candidates[count - 1].newest_seq >= lacking)
         count--;
-    if (count > 0 && head->point_arrival == 0 && self->point.first.arrival == 0)
-        self->point.first = candidates[0];
+    for (size_t i = 0; i < count && self->point.first.arrival == 0; i++)
+        if (head->point_arrival == 0 || point_has_first_copy(head, &candidates[i]))
+            self->point.first = candidates[i];
     if (count > 0)
         self->point.reached = candidates[count - 1];
     if (count == 0 || is_recovery_point(self, &candidates[count - 1]))
@@ -312,7 +321,9 @@ point_has_news(const struct backup *self)
     return head->recovery_seq != saved->recovery_seq ||
         (head->recovery_ns == 0) != (saved->recovery_ns == 0) ||
         (head->recovery_mac == 0) != (saved->recovery_mac == 0) ||
-        head->folder_ns != saved->folder_ns || self->point.is_reached != self->point.is_saved;
+        head->folder_ns != saved->folder_ns || self->point.is_reached != self->point.is_saved ||
+        head->first_copy_ns != saved->first_copy_ns ||
+        point_has_first_copy(head, &self->point.reached);
 }
 
 void
@@ -357,7 +368,7 @@ point_drop_candidates(struct backup *self)
 void
 point_note_full(struct backup *self)
 {
-    self->point.lacks_room = self->expiry.is_due = true;
+    self->point.lacks_room = self->expiry.is_due = self->expiry.wants_room = true;
 }
 
 /*

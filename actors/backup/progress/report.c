@@ -2,6 +2,7 @@
 #include "actors/backup/progress/progress.h"
 
 #include "actors/backup/claim/claim.h"
+#include "actors/backup/versions/versions.h"
 #include "base/clock.h"
 
 enum { RESULTS_BYTES = 64 << 10 }; /* in one PROGRESS */
@@ -35,7 +36,8 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .probe_ms = self->open_ms > now_ms ? self->open_ms - now_ms : 0,
                 .keep_days = self->manifest.head.keep_days,
                 .set_keep_days = self->args.backend.keep_days,
-                .keep_months = self->manifest.head.keep_months,
+                .keep_months = months_in_effect(self),
+                .shortened_ns = months_shortened_ns(&self->manifest.head),
                 .set_keep_months = self->args.backend.keep_months,
                 .versions_bytes = versions_bytes,
                 .largest = bytes_view(&largest),

@@ -101,6 +101,8 @@ pack_page(const struct backup *self, const struct message_segment *head,
                            .reached_ns = MAX(span->reached_ns, last->since_ns),
                            .reached_seq = last->since_ns > 0 ? last->seq : head->recovery_seq,
                            .keep_days = head->keep_days,
+                           .month_ns = span->month_ns,
+                           .first_ns = span->first_ns,
                            .is_following = self->phase == FOLLOWING,
                            .end = view_of(page->end ? page->end : "") } },
         body);

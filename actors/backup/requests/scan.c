@@ -117,7 +117,8 @@ is_held_by_job(const struct backup *self, const char *path)
 static bool
 skips_object_version(const struct backup *self, const struct item *item)
 {
-    const uint64_t expiry_ns = item->row.end_ns + self->manifest.head.keep_days * DAY_NS;
+    const uint64_t expiry_ns = item->row.end_ns +
+        MAX(self->manifest.head.keep_days * DAY_NS, thinning_months_ns(months_in_effect(self)));
 
     return path_is_object_version(item->path) &&
         (!self->scan.reads_object_versions || expiry_ns <= clock_wall_ns());

@@ -6,7 +6,8 @@
  * while an old row needs it, and becomes due when that row is removed.
  *
  * A full place thins its busy files at once, and may have to give its recovery point up for that.
- * It frees no other version within its retention period, and none that an alarm's undo needs.
+ * It frees no other version within its retention period, and none that an alarm's undo needs. Only
+ * prune.c gives a month up early.
  * Content that a renamed or failed file may need stays even with a retention of zero.
  */
 #include "actors/backup/versions/versions.h"
@@ -82,10 +83,15 @@ expiry_note_removal(struct backup *self, const struct item *prior)
 struct retention
 expiry_retention(struct backup *self)
 {
+    const uint64_t now_ns = backup_use_ns(self);
+
     return (struct retention){ .keep_ns = self->manifest.head.keep_days * DAY_NS,
-        .now_ns = backup_use_ns(self),
+        .now_ns = now_ns,
         .is_full = self->point.lacks_room,
-        .is_suspended = self->prune.alarms.length > 0 && backup_keeps_versions(self) };
+        .is_suspended = self->prune.alarms.length > 0 && backup_keeps_versions(self),
+        .keep_months = self->manifest.head.keep_months,
+        .limit_ns = months_limit_ns(self),
+        .certain_ns = self->point.lacks_room ? self->point.saved.use_ns : now_ns };
 }
 
 /* The time for an item that must stay for now, but only until the next run of the reviews. */
@@ -139,8 +145,10 @@ disposal_of(struct backup *self, const struct item *prior, bool is_last_resort)
 static uint64_t
 review_point(struct backup *self, const struct retention *r, const struct item *point)
 {
-    const uint64_t until_ns = thinning_of_point(r, point->row.period_ns, point->row.end_use_ns);
+    uint64_t until_ns = thinning_of_point(r, point->row.period_ns, point->row.end_use_ns);
 
+    if (until_ns <= r->now_ns)
+        until_ns = months_keep_until_ns(self, r, &point->row);
     if (until_ns > r->now_ns)
         return until_ns;
     manifest_forget(&self->manifest, point->path);
@@ -433,6 +441,8 @@ tombstone_until_ns(struct backup *self, const struct retention *r, const char *p
 
     facts.is_oldest = !history_row_before(manifest, path, old->row.arrival, &other);
     facts.ends_kept_row = !facts.is_oldest && other.row.end_arrival == old->row.arrival;
+    if (!facts.is_oldest && thinning_retention_end_ns(r, facts.end_ns) <= r->now_ns)
+        facts.earlier_until_ns = review_points_of(self, r, &other.row);
     facts.is_newest = !history_row_after(manifest, path, old->row.arrival, &other);
     item_fini(&other);
     return thinning_of_tombstone(r, &facts);

@@ -2,6 +2,7 @@
  * maintenance - the backup's own job, which does all work on the history that no row asks for.
  *
  *     end an old series ──▶ retire redirected content ──▶ adopt priors ──▶ prune ──▶ expire
+ *         ──▶ if that has not helped a full place, give up a month
  *
  * Only a change, a start and a scan begin it, so an idle disk can sleep.
  */
@@ -46,6 +47,9 @@ maintenance_run(struct job *job, struct report *report)
         prune_run(job);
     if (can_judge(self) || self->point.lacks_room)
         expiry_review_all(job);
+    if (expiry->freed_bytes == 0)
+        prune_oldest_month(job);
+    expiry->wants_room = false;
     if (expiry->freed_bytes > 0 && backup_keeps_versions(self))
         LOG(INFO, "versions_expired", "backup=%s bytes=%" PRIu64,
             log_quote(self->args.backend.name), expiry->freed_bytes);
@@ -92,7 +96,8 @@ maintenance_schedule(struct backup *self)
     }
     expiry->is_due = false;
     has_work = has_task || series_has_old_rows(self) || expiry->may_have_unlisted ||
-        expiry_has_reviews(self, &retention);
+        expiry_has_reviews(self, &retention) ||
+        months_find_spare(self, &retention, &(struct history_point){});
     if (has_work)
         expiry->next_ms = UINT64_MAX;
     return has_work;

@@ -6,10 +6,12 @@
 #include "actors/backup/progress/progress.h"
 #include "actors/manifest/query.h"
 #include "backends/request.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
+#include "conf/retention.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -30,14 +32,14 @@ struct prune {
 
 /* ---- what goes ------------------------------------------------------------------------------ */
 
-uint64_t
-prune_keep_days(const struct prune_scope *scope, uint64_t recorded_days, uint64_t set_days,
+bool
+prune_applies_settings(const struct prune_scope *scope, uint64_t keep_days, uint64_t keep_months,
     uint64_t now_ns)
 {
-    const bool reaches_setting =
-        scope->before_ns + set_days * DAY_NS + COMMAND_DELAY_S * SECOND_NS >= now_ns;
+    const uint64_t reach_ns =
+        retention_reach_days((struct keep_settings){ keep_days, keep_months }) * DAY_NS;
 
-    return !scope->path[0] && reaches_setting ? MIN(recorded_days, set_days) : recorded_days;
+    return !scope->path[0] && scope->before_ns + reach_ns + COMMAND_DELAY_S * SECOND_NS >= now_ns;
 }
 
 static enum outcome
@@ -155,7 +157,8 @@ free_content(struct job *job, struct prune *prune, bool is_last_resort)
 
 /* Forget the points or the old rows that have ended before the new first point. */
 static void
-forget_before(struct job *job, const char *directory, const struct history_point *first)
+forget_before(struct job *job, const char *directory, const struct prune_scope *scope,
+    const struct history_point *first)
 {
     struct manifest *manifest = &job->backup->manifest;
     struct item_pages pages = { ITEMS_BELOW, .directory = directory };
@@ -164,8 +167,7 @@ forget_before(struct job *job, const char *directory, const struct history_point
     while (job_await_index(job) && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
             const bool has_ended = row->end_arrival > 0 && row->end_arrival <= first->arrival &&
-                prune_covers(&job->backup->prune.running->scope, row) &&
-                !expiry_was_never_replaced(manifest, row);
+                prune_covers(scope, row) && !expiry_was_never_replaced(manifest, row);
 
             if (row->kind == NO_ROW ? row->arrival < first->arrival : has_ended) {
                 expiry_note_removal(job->backup, &pages.item);
@@ -177,26 +179,55 @@ forget_before(struct job *job, const char *directory, const struct history_point
     item_pages_fini(&pages);
 }
 
-/* Let the history begin at the newest point of the scope. */
-static void
-shorten_history(struct job *job, const struct prune_scope *scope, uint64_t keep_days)
+/* Let the history begin at this point. False: the job is cancelled. */
+static bool
+begin_history_at(struct job *job, const struct prune_scope *scope,
+    const struct history_point *first)
 {
-    struct manifest *manifest = &job->backup->manifest;
-    struct message_segment *head = &manifest->head;
-    struct history_page page = { .end = NULL };
-
-    history_page(&(struct history){ .manifest = manifest },
-        &(struct history_query){ "/", .scope = SCOPE_PATH, .at_ns = scope->before_ns }, &page);
-    head->complete_ns = MAX(head->complete_ns, page.span.point.since_ns);
-    forget_before(job, KEPT_POINTS, &page.span.point);
-    forget_before(job, OLD_ROWS, &page.span.point);
-    history_page_fini(&page);
+    forget_before(job, KEPT_POINTS, scope, first);
+    forget_before(job, OLD_ROWS, scope, first);
     if (!job_await_index(job))
-        return;
+        return false;
+    catalog_priors_make_all_due(job->backup->manifest.index);
+    return true;
+}
+
+/* Let the history begin at the newest point of the scope. It is no whole month if its state had ended. */
+static void
+shorten_history(struct job *job, const struct prune_scope *scope, bool applies_settings)
+{
+    struct backup *self = job->backup;
+    struct message_segment *head = &self->manifest.head;
+    const struct history_point first = history_last_point(&self->manifest, scope->before_ns);
+    const bool has_lasted =
+        first.end_ns > 0 ? scope->before_ns < first.end_ns : first.arrival == head->point_arrival;
+
+    head->complete_ns = MAX(head->complete_ns, first.since_ns);
+    if (first.arrival > 0) {
+        head->months_ns = MAX(head->months_ns, first.since_ns + !has_lasted);
+        head->shortened_ns = 0;
+    }
     /* A shorter retention period would end the held versions, too. */
-    if (job->backup->prune.alarms.length == 0)
-        head->keep_days = keep_days;
-    catalog_priors_make_all_due(manifest->index);
+    if (begin_history_at(job, scope, &first) && applies_settings &&
+        self->prune.alarms.length == 0) {
+        head->keep_days = MIN(head->keep_days, self->args.backend.keep_days);
+        head->keep_months = MIN(head->keep_months, self->args.backend.keep_months);
+    }
+}
+
+/* Have a segment record what has gone, and let the waiting rows use the space. */
+static enum outcome
+record_removal(struct job *job, const struct prune_scope *scope, struct report *report)
+{
+    struct backup *self = job->backup;
+
+    manifest_want_segment(&self->manifest);
+    retries_note_solved(self, CAUSE_NO_SPACE);
+    if (job_await_manifest(job, report) != DONE || !job_await_index(job))
+        return RETRY;
+    if (!self->rounds.is_full)
+        change_begun(job, REMOVE, scope);
+    return DONE;
 }
 
 /*
@@ -215,8 +246,8 @@ static enum outcome
 remove_versions(struct job *job, struct prune *prune, struct report *report)
 {
     struct backup *self = job->backup;
-    const uint64_t keep_days = prune_keep_days(&prune->scope, self->manifest.head.keep_days,
-        self->args.backend.keep_days, clock_wall_ns());
+    const bool applies_settings = prune_applies_settings(&prune->scope,
+        self->args.backend.keep_days, self->args.backend.keep_months, clock_wall_ns());
     bool is_complete;
 
     if (job_await_manifest(job, report) != DONE) /* for the newest point */
@@ -226,23 +257,46 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
     if (!is_complete && prune->bytes == 0)
         is_complete = free_content(job, prune, true);
     if (is_complete && !prune->path[0])
-        shorten_history(job, &prune->scope, keep_days);
+        shorten_history(job, &prune->scope, applies_settings);
     LOG(WARN, "versions_freed", "backup=%s before_ns=%" PRIu64 " bytes=%" PRIu64 " complete=%s",
         log_quote(self->args.backend.name), prune->scope.before_ns, prune->bytes,
         is_complete && !fiber_is_cancelled(job->fiber) ? "yes" : "no");
-    manifest_want_segment(&self->manifest);
     self->manifest.wants_shrink = catalog_should_shrink(self->manifest.index);
-    retries_note_solved(self, CAUSE_NO_SPACE);
-    if (job_await_manifest(job, report) != DONE || !job_await_index(job))
+    if (record_removal(job, &prune->scope, report) != DONE)
         return RETRY;
-    if (!self->rounds.is_full)
-        change_begun(job, REMOVE, &prune->scope);
     if (is_complete || prune->bytes > 0)
         return DONE;
     return report_set(report, REFUSED, CAUSE_BUSY,
         "'%s' cannot free these versions now: pending changes may need them. See " CMD
         "knarr status" CMD_END,
         self->args.backend.name);
+}
+
+/* Content that cannot go yet loses its rows all the same, and so expires later. */
+void
+prune_oldest_month(struct job *job)
+{
+    struct backup *self = job->backup;
+    struct message_segment *head = &self->manifest.head;
+    const struct retention r = expiry_retention(self);
+    struct history_point first;
+    struct report ignored;
+
+    if (!job_await_index(job) || !months_find_spare(self, &r, &first))
+        return;
+    AUTO_FREE struct prune *prune = memory_new(sizeof *prune + 1);
+
+    prune->scope = (struct prune_scope){ prune->path, MIN(first.since_ns, head->clock_ns),
+        first.arrival, r.now_ns - r.keep_ns };
+    head->given_up_ns = r.now_ns;
+    head->shortened_ns = prune->scope.before_ns;
+    head->complete_ns = MAX(head->complete_ns, MIN(head->shortened_ns, head->clock_ns - r.keep_ns));
+    change_begun(job, PUT, &prune->scope);
+    free_content(job, prune, false);
+    LOG(WARN, "month_given_up", "backup=%s history_ns=%" PRIu64 " bytes=%" PRIu64,
+        log_quote(self->args.backend.name), head->shortened_ns, prune->bytes);
+    if (begin_history_at(job, &prune->scope, &first))
+        record_removal(job, &prune->scope, &ignored);
 }
 
 /* ---- orders --------------------------------------------------------------------------------- */
@@ -267,8 +321,8 @@ begin(struct backup *self, const struct message_access *m, bool overrules_alarms
 {
     struct prune *prune = memory_new(sizeof *prune + m->path.length + 1);
 
-    *prune = (struct prune){ { prune->path, m->before_ns }, m->removes, overrules_alarms,
-        .ticket = m->ticket, .began_ms = clock_ms() };
+    *prune = (struct prune){ { prune->path, .before_ns = m->before_ns }, m->removes,
+        overrules_alarms, .ticket = m->ticket, .began_ms = clock_ms() };
     snprintf(prune->path, m->path.length + 1, "%.*s", VIEW(m->path));
     self->prune.running = prune;
     rounds_want(self, ROUND_NOW); /* empties the intake log */

@@ -5,7 +5,7 @@
  *
  * Content goes if the prune covers every old row that needs it. Rows go only in a prune of all
  * paths, and only up to a kept point, so that a reader never takes a freed version for a file that
- * did not exist.
+ * did not exist. A full place prunes its oldest month by itself (months.c).
  *
  * A worker accepts no prune from its server, which may be hostile. Instead, its operator leaves the
  * file PRUNE_ORDER in the place. The file's modification time is `before_ns`, and its content is
@@ -28,10 +28,10 @@
 #define PRUNE_BEGUN PRUNE_ORDER "-begun"
 
 /*
- * Return the retention period after the prune. A lower setting takes effect only if the prune
- * removes all versions that are older than that setting allows. Pure.
+ * Return true if lower settings take effect with this prune, because it removes all versions that
+ * are older than they allow. Pure.
  */
-uint64_t prune_keep_days(const struct prune_scope *, uint64_t recorded_days, uint64_t set_days,
+bool prune_applies_settings(const struct prune_scope *, uint64_t keep_days, uint64_t keep_months,
     uint64_t now_ns);
 
 #endif

@@ -462,7 +462,8 @@ is_first_after(const struct message_segment *head, const struct point_candidate 
  * OpenViking's snapshot, and for every point while the retention is zero, since the operator may
  * set one at any time. The first point of a series stays, too: only it shows that the rows left
  * behind are gone. And so does the first point without a missing file that the server has given up,
- * because no tombstone follows such a row either.
+ * because no tombstone follows such a row either. The first point with a new folder's whole copy even
+ * stays with its month, or else a loss in the folder's first weeks would leave nothing.
  */
 static void
 begin_point(struct backup *self, const struct point_candidate *reached)
@@ -470,9 +471,10 @@ begin_point(struct backup *self, const struct point_candidate *reached)
     struct message_segment *head = &self->manifest.head;
     const bool has_first_snapshot = is_first_after(head, reached, self->point.snapshot_arrival);
     const bool shows_given_up = is_first_after(head, reached, self->point.given_up_arrival);
+    const bool is_first_copy = point_has_first_copy(head, reached);
     const bool is_first = !backup_keeps_versions(self) || head->point_arrival == 0 ||
         head->point_arrival < head->series_arrival || head->point_ns < head->complete_ns ||
-        has_first_snapshot || shows_given_up;
+        has_first_snapshot || shows_given_up || is_first_copy;
 
     if (reached->arrival <= head->point_arrival)
         return;
@@ -483,6 +485,9 @@ begin_point(struct backup *self, const struct point_candidate *reached)
     head->point_ns = reached->since_ns;
     head->point_end_ns = reached->end_ns;
     head->point_use_ns = is_first ? 0 : head->use_ns;
+    head->is_first_copy = is_first_copy;
+    if (is_first_copy)
+        head->first_copy_ns = reached->first_copy_ns;
 }
 
 void

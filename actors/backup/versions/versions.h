@@ -11,9 +11,8 @@
  *     V1  Keep first, then replace. We destroy the copy of a version only when its old row and its
  *         content are durable, and the row leads to that content.
  *     V2  No version goes early. It stays until a recovery point includes the change that has ended
- *         it, and for as long as actors/manifest/thinning.h promises, which is at most the
- *         retention period, keep_days. Its row stays while its content may exist, and content stays
- *         while a row needs it.
+ *         it, and for as long as actors/manifest/thinning.h promises. Its row stays while its
+ *         content may exist, and content stays while a row needs it.
  *     V3  Only real damage is reported. Even after a crash, a scan accepts a good prior, and does
  *         not complain about one that we have freed on purpose.
  *     V4  The past does not change. A recovery or a new pass through the catalog sends rows again,
@@ -21,8 +20,8 @@
  *     V5  A full place is no dead end. Freeing content needs no space, and does not wait for rows
  *         that wait for space themselves.
  *
- * V1 and V2 give way to the operator's prune, to a full place (expiry.c), and to a bucket that
- * cannot copy an object. If the recovery point needs what is lost then, the backup gives it up.
+ * V1 and V2 give way to the operator's prune, to a full place (expiry.c, months.c), and to a bucket
+ * that cannot copy an object. If the recovery point needs what is lost then, the backup gives it up.
  *
  * Most of the difficulty has one source. Files change at once, but their items, the manifest's
  * records of them, become durable only with its next segment, which may not even fit. So a crash
@@ -61,11 +60,13 @@
  *     record.c        dates new rows, and keeps old rows and recovery points
  *     prior.c         keeps old content
  *     expiry.c        reviews each old row, prior and point when it is due, and removes or postpones it
+ *     months.c        finds the points that outlast keep_days
  *
  * A function that takes a job runs in that job's fiber, and may wait. For the job of a row,
  * job->item has the new row, and job->old has what the manifest knew of the path before.
  */
 #include "actors/backup/core/core.h"
+#include "actors/manifest/query.h"
 
 /* maintenance.c */
 void maintenance_begin(struct backup *); /* at the start of a session */
@@ -77,7 +78,7 @@ bool maintenance_is_running(const struct backup *);
 /* series.c */
 /*
  * A series is one pass through the catalog, and the journal's FEED names it. Call this before you
- * store that name in the manifest's head. It also applies a higher keep_days.
+ * store that name in the manifest's head. It also applies a higher keep_days or keep_months.
  */
 void series_begin(struct backup *, const struct message_feed *);
 /* True if a new series has reached a recovery point, and rows of an earlier one may remain. */
@@ -92,7 +93,8 @@ void retire_content(struct job *);
 void prune_ask(struct backup *, const struct message_access *); /* accept or refuse a request */
 void prune_watch(struct backup *); /* at a worker: look for the file by which its operator asks */
 void prune_run(struct job *);      /* carry the prune out and answer it, in the maintenance job */
-void prune_drop(struct backup *);  /* the session ends, so an unfinished prune fails */
+void prune_oldest_month(struct job *); /* if the place is full, and may spare one */
+void prune_drop(struct backup *);      /* the session ends, so an unfinished prune fails */
 /* Forget missing content if a prune has removed it. False: no prune explains its absence. */
 bool prune_finish(struct backup *, const struct item *missing);
 bool prune_is_preview(const struct backup *); /* the present prune only measures what would go */
@@ -187,5 +189,18 @@ void expiry_note_end(struct backup *, uint64_t until); /* the change `until` has
 void expiry_note_removal(struct backup *, const struct item *old);
 /* Note that an encrypted backup has met a plain copy or place, whose hashes it must erase, too. */
 void expiry_note_plain(struct backup *);
+
+/* months.c */
+uint64_t months_limit_ns(const struct backup *);  /* as in struct retention */
+uint64_t months_in_effect(const struct backup *); /* keep_months, within that limit */
+/* Return the time until which a point stays beyond its retention period; or 0. */
+uint64_t months_keep_until_ns(struct backup *, const struct retention *,
+    const struct message_item *point);
+/*
+ * Return true if a full place may give up its oldest month now, and give the point that then comes
+ * first. It may do so once in a week of use, so that no flood of files wipes the year.
+ */
+bool months_find_spare(struct backup *, const struct retention *, struct history_point *first);
+uint64_t months_shortened_ns(const struct message_segment *head); /* as in PROGRESS */
 
 #endif

@@ -98,8 +98,8 @@ void feed_suspect(struct journal *, unsigned backup, const char *path);
 /* Return true if the row of the file names the backup as a target or a holder. */
 bool feed_is_named(const struct journal *, unsigned backup, const struct catalog_redirected *);
 void feed_send_task(struct journal *, unsigned backup, enum task_kind, const struct catalog_row *);
-/* Offer further rows. Call at the end of each turn. `folder_ns` is as in OFFERED. */
-void feeds_work(struct journal *, bool is_disk_full, uint64_t folder_ns);
+/* Offer further rows. Call at the end of each turn. The times are as in OFFERED. */
+void feeds_work(struct journal *, bool is_disk_full, uint64_t folder_ns, uint64_t first_copy_ns);
 void on_resend(void *, struct envelope *);
 
 /* progress.c; a PROGRESS takes the first four steps in this order */

@@ -84,6 +84,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
     all->facts.has_encryption |= self->conf->backups[b].is_encrypted;
     backup->is_exposed =
         session->is_open && session->is_public && !self->conf->backups[b].is_encrypted;
+    backup->shortened_ns = feed_of(self, b)->versions.shortened_ns;
     backup->is_in_cloud_mount = session->is_open && session->is_in_cloud_mount;
 }
 

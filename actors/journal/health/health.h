@@ -31,6 +31,7 @@ void folders_note_stop(struct journal *);
 void folders_resume(struct journal *);
 /* Return since when a watched folder lags, for OFFERED: a time, FOLDER_NEVER_CURRENT, or 0. */
 uint64_t folders_lag_ns(const struct journal *);
+uint64_t folders_first_copy_ns(const struct journal *); /* as in OFFERED */
 /* Return true if a folder's watcher serves, has compared it and holds nothing back, without an alarm. */
 bool folder_has_all_files(struct journal *, const char *top);
 void metrics_note_replayed(struct journal *);

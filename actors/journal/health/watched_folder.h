@@ -37,7 +37,8 @@ struct watched_folder {
 
     /* From the last report. */
     uint64_t watcher, alive_until_ms, current_ns, flushed, held, held_hash;
-    uint64_t idle_seq; /* as in struct idle_watchers */
+    uint64_t copied_ns; /* when its first copy was complete; or 0 */
+    uint64_t idle_seq;  /* as in struct idle_watchers */
     bool is_unplugged, has_compared;
     bool lacks_space; /* on the primary, for the file that `trouble` names */
     bool is_local;    /* the watcher runs on our machine, so it may serve */

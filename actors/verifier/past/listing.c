@@ -114,15 +114,16 @@ take_page(struct past_listing *self, size_t index, struct view answer)
     const struct message_span *m = &message.span;
 
     if (!message_next(&answer, &message) || message.tag != SPAN || m->end.length > PATH_BYTES_MAX ||
-        m->point_ns > self->query.at_ns)
+        MAX(m->point_ns, m->month_ns) > self->query.at_ns)
         return false;
     if (m->end.length > 0 && !is_ahead(&self->query, m->end))
         return false;
     self->spans[index] = *m;
-    page->span =
-        (struct history_span){ { m->point_arrival, m->point_seq, m->point_ns, m->point_end_ns },
-            { .arrival = m->next_arrival, .seq = m->next_seq },
-            reached_ns(self, self->histories->backups[index].route.backup, m) };
+    page->span = (struct history_span){
+        { m->point_arrival, m->point_seq, m->point_ns, .end_ns = m->point_end_ns },
+        { .arrival = m->next_arrival, .seq = m->next_seq },
+        reached_ns(self, self->histories->backups[index].route.backup, m), m->month_ns, m->first_ns
+    };
     page->end = m->end.length > 0 ? view_dup(m->end) : NULL;
     bytes_add(&page->rows, answer);
     return true;
@@ -193,6 +194,8 @@ ask_backups(struct past_listing *self, struct fiber *fiber)
 static void
 add_backups(struct past_listing *self)
 {
+    const uint64_t month_ns = past_month_ns(self->pages, self->histories->count, &self->query);
+
     for (size_t i = 0; i < self->histories->count; i++) {
         const struct histories_backup *backup = &self->histories->backups[i];
 
@@ -204,6 +207,8 @@ add_backups(struct past_listing *self)
                                .keep_days = self->spans[i].keep_days,
                                .point_ns = self->pages[i].span.point.since_ns,
                                .next_ns = self->spans[i].next_ns,
+                               .month_ns = month_ns,
+                               .first_ns = self->spans[i].first_ns,
                                .covers = past_is_covered(&self->pages[i], 1, &self->query) } },
             &self->body);
         self->count++;

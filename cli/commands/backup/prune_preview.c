@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define ALL_VERSIONS "0s"
+#define HALF_YEAR "6mo" /* has a row only if the history is older */
 
 static void
 print_row(const struct prune_preview *self, const char *time, const struct prune_row *row,
@@ -29,7 +30,7 @@ print_row(const struct prune_preview *self, const char *time, const struct prune
 bool
 prune_preview_print(const struct prune_preview *self)
 {
-    static const char *const ages[] = { "30d", "7d", "1d", "1h", ALL_VERSIONS };
+    static const char *const ages[] = { HALF_YEAR, "30d", "7d", "1d", "1h", ALL_VERSIONS };
     struct prune_row own, row;
     uint64_t bytes_above = 0, before_ns;
     bool has_own = false;
@@ -48,7 +49,8 @@ prune_preview_print(const struct prune_preview *self)
             continue;
         if (!self->measure(self->context, before_ns, &row))
             break;
-        print_row(self, ages[i], &row, row.bytes > bytes_above);
+        if (row.bytes > 0 || strcmp(ages[i], HALF_YEAR) != 0)
+            print_row(self, ages[i], &row, row.bytes > bytes_above);
         bytes_above = row.bytes;
     }
     if (!has_own)

@@ -24,13 +24,13 @@
 #include <libgen.h>
 #include <unistd.h>
 
-static int overwrites, deletes, gives_up, by_name, is_dry;
+static int deletes, gives_up, by_name, is_dry;
 
 const struct poptOption restore_options[] = {
     INCLUDE_OPTIONS(past_options),
     { "all", 0, POPT_ARG_NONE, &options.all, 0,
         "restore the files of all accounts, instead of a PATH", NULL },
-    { "overwrite", 0, POPT_ARG_NONE, &overwrites, 0,
+    { "overwrite", 0, POPT_ARG_NONE, &options.overwrite, 0,
         "also replace files that have changed since then; their present content is kept, too",
         NULL },
     { "delete", 0, POPT_ARG_NONE, &deletes, 0,
@@ -93,7 +93,7 @@ words_for(const char *name, const char *time, const char *more)
 static const char *
 given_flags(void)
 {
-    return deletes ? " --overwrite --delete" : overwrites ? " --overwrite" : "";
+    return deletes ? " --overwrite --delete" : options.overwrite ? " --overwrite" : "";
 }
 
 char *
@@ -392,6 +392,25 @@ connect_reader(struct restore_command *self, struct period period)
         (own->reader && own->folder && !options.from && !options.consistent && !own->deletes);
 }
 
+/* Return true if --at names a time that is kept. Nobody wants her files replaced by those of another. */
+static bool
+may_overwrite(const struct restore_command *self)
+{
+    const struct earlier_months months = past_months();
+    char before[MOMENT_BYTES], after[MOMENT_BYTES];
+
+    if (!options.overwrite || months.before_ns == 0)
+        return true;
+    AUTO_FREE char *earlier = restore_same_words(self, moment_print(months.before_ns, before), "");
+    AUTO_FREE char *later = restore_same_words(self, moment_print(months.after_ns, after), "");
+
+    call_failed("nothing was changed, because only the ends of the months are kept from that time. "
+                "For the state before it: " CMD "knarr restore %s" CMD_END
+                ". For the state after it: " CMD "knarr restore %s" CMD_END,
+        earlier, later);
+    return false;
+}
+
 static enum exit_code
 restore(struct restore_command *self, struct period period)
 {
@@ -402,7 +421,7 @@ restore(struct restore_command *self, struct period period)
         return call_usage(self->call, "--give-up is only for a path in a watched folder");
     if (folder && !may_write(self)) /* no command could do more here for another machine's folder */
         return options.has_several && was_elsewhere(folder) ? EXIT_DONE : EXIT_FAILED;
-    if (!connect_reader(self, period))
+    if (!connect_reader(self, period) || !may_overwrite(self))
         return EXIT_FAILED;
     if (self->options.uri)
         restore_run(&self->options, &self->result);
@@ -437,10 +456,10 @@ usage_mistake(const struct call *call)
         return "say what you want back: either a PATH or --all. If the primary is lost, see " CMD
                "knarr recover --help" CMD_END ". If it only has missing or damaged files, run " CMD
                "knarr verify --repair" CMD_END;
-    if (!options.at && (options.all || overwrites || deletes || options.consistent))
+    if (!options.at && (options.all || options.overwrite || deletes || options.consistent))
         return "say with --at TIME which state you want back. 'knarr versions PATH' lists the "
                "times";
-    if (!overwrites && (deletes || gives_up))
+    if (!options.overwrite && (deletes || gives_up))
         return deletes ? "--delete needs --overwrite" : "--give-up needs --overwrite";
     if (options.all && (options.account || options.user))
         return "--all restores every account. For one account, give the PATH viking:// instead";
@@ -484,8 +503,8 @@ take_options(struct restore_command *self)
         .path = self->path,
         .uri = uri,
         .has_time = options.at,
-        .overwrites = overwrites,
-        .deletes = deletes || (options.consistent && overwrites),
+        .overwrites = options.overwrite,
+        .deletes = deletes || (options.consistent && options.overwrite),
         .is_dry = is_dry,
         .wants_hints = uri,
         .gives_up = gives_up,

@@ -279,7 +279,8 @@ steps_of_preview(unsigned files, uint64_t before_ns, unsigned lost)
         put_row(row, 1000 + i);
     }
     catalog_steps(manifest.index);
-    prune_describe_losses(&manifest, &(struct prune_scope){ "", before_ns }, NULL, text);
+    prune_describe_losses(&manifest, &(struct prune_scope){ "", .before_ns = before_ns }, NULL,
+        text);
     check(strtoul(text, NULL, 10) == lost);
     return catalog_steps(manifest.index);
 }
@@ -327,7 +328,7 @@ begin_with_equal_files(unsigned files)
 static int
 steps_of_prune(unsigned files)
 {
-    const struct prune_scope scope = { "", 2000 };
+    const struct prune_scope scope = { "", .before_ns = 2000 };
     struct prune_cache cache = { &manifest, &scope, .known = NULL };
     char text[REPORT_TEXT_BYTES];
 
@@ -349,7 +350,7 @@ a_prune_takes_linear_time_with_equal_priors(void)
 static void
 a_prune_sees_a_row_that_ends_meanwhile(void)
 {
-    const struct prune_scope scope = { "", 2000 };
+    const struct prune_scope scope = { "", .before_ns = 2000 };
     struct prune_cache cache = { &manifest, &scope, .known = NULL };
 
     begin_with_equal_files(100);
@@ -436,7 +437,73 @@ deferred_rows_share_a_search_for_newer_failures(void)
     check(manifest_has_failure_after(&manifest, 6) && !manifest_has_failure_after(&manifest, 7));
 }
 
+static void
+put_point(uint64_t time, uint64_t next_change, uint64_t end_use_ns)
+{
+    const struct message_segment head = { .point_arrival = time,
+        .point_seq = time,
+        .point_ns = time,
+        .point_end_ns = next_change };
+    char path[PRIOR_PATH_BYTES];
+
+    history_point_path(time, path);
+    const struct item point = item_kept_point(&head, path, end_use_ns, DAY_NS);
+
+    manifest_put(&manifest, &point, 0);
+}
+
+/* The points at 100 and 200 are months, and the one at 300 is within keep_days. */
+static void
+a_month_answers_for_its_own_state_and_is_named_for_later_times(void)
+{
+    static const struct {
+        const char *reason;
+        uint64_t at_ns, keep_months, months_ns, point_ns, month_ns, first_ns;
+        bool is_consistent;
+    } rows[] = {
+        { "before the history", 50, 12, 0, 0, 0, 100, false },
+        { "while the state lasted", 119, 12, 0, 100, 0, 100, false },
+        { "after its end", 120, 12, 0, 0, 100, 100, false },
+        { "a consistent reader", 120, 12, 0, 100, 0, 100, true },
+        { "the instant of a point with an unknown end", 200, 12, 0, 200, 0, 100, false },
+        { "just after that", 201, 12, 0, 0, 200, 100, false },
+        { "no version has expired since", 260, 12, 0, 200, 0, 100, false },
+        { "a month that may lack rows", 110, 12, 101, 0, 0, 200, false },
+        { "no months", 110, 0, 0, 0, 0, 250, false },
+    };
+    struct history_page page = {};
+
+    begin();
+    put_point(100, 120, 1);
+    put_point(200, 0, 2);
+    put_point(300, 0, 5 * DAY_NS);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct history_query query = { "/", .at_ns = rows[i].at_ns,
+            .is_consistent = rows[i].is_consistent };
+
+        manifest.head = (struct message_segment){ .series = 1,
+            .keep_days = 1,
+            .keep_months = rows[i].keep_months,
+            .months_ns = rows[i].months_ns,
+            .complete_ns = 250,
+            .use_ns = 5 * DAY_NS,
+            .point_arrival = 400,
+            .point_ns = 400 };
+        history_page(&history, &query, &page);
+        const bool is_right = page.span.point.since_ns == rows[i].point_ns &&
+            past_month_ns(&page, 1, &query) == rows[i].month_ns &&
+            page.span.first_ns == rows[i].first_ns;
+
+        if (!is_right)
+            fprintf(stderr, "%s\n", rows[i].reason);
+        check(is_right);
+    }
+    history_page_fini(&page);
+}
+
 static const struct test tests[] = {
+    { "a month answers for its own state, and is named for later times",
+        a_month_answers_for_its_own_state_and_is_named_for_later_times },
     { "a late row with a new key hides no thinned version",
         a_late_row_with_a_new_key_hides_no_thinned_version },
     { "a version finds its content in the prior of a later append",

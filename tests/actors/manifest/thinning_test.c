@@ -185,13 +185,83 @@ a_prune_covers_only_its_tree_and_its_time(void)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-        expect(prune_covers(&(struct prune_scope){ rows[i].path, NOON },
+        expect(prune_covers(&(struct prune_scope){ rows[i].path, .before_ns = NOON },
                    &(struct message_item){ .origin = view_of(rows[i].origin),
                        .end_ns = rows[i].end_ns }),
             rows[i].is_covered, rows[i].reason);
-    check(prune_keep_days(&(struct prune_scope){ "", NOON - 7 * DAY_NS }, 30, 7, NOON + 1) == 7);
-    check(prune_keep_days(&(struct prune_scope){ "", NOON - 8 * DAY_NS }, 30, 7, NOON) == 30);
-    check(prune_keep_days(&(struct prune_scope){ "/a", NOON }, 30, 7, NOON) == 30);
+}
+
+static void
+lower_settings_apply_with_a_prune_of_all_that_they_do_not_keep(void)
+{
+    static const struct {
+        const char *reason, *path;
+        uint64_t age_days, keep_months;
+        bool applies;
+    } rows[] = {
+        { "as old as the setting", "", 7, 0, true },
+        { "older", "", 8, 0, false },
+        { "only a directory", "/a", 0, 0, false },
+        { "just beyond the months", "", 398, 12, true },
+        { "further beyond", "", 399, 12, false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
+        expect(prune_applies_settings(&(struct prune_scope){ rows[i].path,
+                                          .before_ns = NOON - rows[i].age_days * DAY_NS },
+                   7, rows[i].keep_months, NOON + 1),
+            rows[i].applies, rows[i].reason);
+}
+
+/* NOON is on 27 September, and the point has ended four days later. */
+static void
+a_daily_point_stays_if_it_ends_its_month_or_has_a_first_copy(void)
+{
+    constexpr uint64_t OCTOBER = NOON + 4 * DAY_NS, NO_LIMIT = UINT64_MAX;
+    static const struct {
+        const char *reason;
+        uint64_t next_ns, keep_months, limit_ns, days;
+        bool is_first_copy, stays;
+    } rows[] = {
+        { "the last of its month", OCTOBER, 12, NO_LIMIT, 366, false, true },
+        { "after a year", OCTOBER, 12, NO_LIMIT, 367, false, false },
+        { "another follows in its month", NOON + DAY_NS, 12, NO_LIMIT, 30, false, false },
+        { "the same month of the next year", NOON + 365 * DAY_NS, 12, NO_LIMIT, 30, false, true },
+        { "the clock has gone back", DAY_NS, 12, NO_LIMIT, 30, false, true },
+        { "no months", OCTOBER, 0, NO_LIMIT, 0, true, false },
+        { "a first copy", NOON + DAY_NS, 12, NO_LIMIT, 370, true, true },
+        { "a first copy after its month", NOON + DAY_NS, 12, NO_LIMIT, 371, true, false },
+        { "within the lifecycle rule", OCTOBER, 12, 90 * DAY_NS, 89, false, true },
+        { "beyond that rule", OCTOBER, 12, 90 * DAY_NS, 90, false, false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const uint64_t now_ns = OCTOBER + rows[i].days * DAY_NS;
+        const struct retention r = { .now_ns = now_ns,
+            .keep_months = rows[i].keep_months,
+            .limit_ns = rows[i].limit_ns,
+            .certain_ns = now_ns };
+        const struct month_facts facts = { OCTOBER, NOON, rows[i].next_ns, rows[i].is_first_copy };
+
+        expect(thinning_of_month(&r, &facts) > now_ns, rows[i].stays, rows[i].reason);
+    }
+}
+
+static void
+no_run_of_months_is_longer_than_we_keep_it(void)
+{
+    unsigned seed = 1;
+
+    for (int round = 0; round < 500; round++) {
+        const uint64_t months = 1 + (uint64_t) rand_r(&seed) % 60;
+        const uint64_t begin_ns = thinning_month_end_ns((uint64_t) rand_r(&seed) * SECOND_NS);
+        uint64_t end_ns = begin_ns;
+
+        for (uint64_t i = 0; i < months; i++)
+            end_ns = thinning_month_end_ns(end_ns);
+        check(end_ns - begin_ns <= thinning_months_ns(months));
+        check(thinning_months_ns(months) < end_ns - begin_ns + 9 * DAY_NS);
+    }
 }
 
 static const struct test tests[] = {
@@ -204,6 +274,11 @@ static const struct test tests[] = {
     { "the first and last versions of a day stay for the retention",
         the_first_and_last_versions_of_a_day_stay_for_the_retention },
     { "a tombstone stays with the version before", a_tombstone_stays_with_the_version_before },
+    { "a daily point stays if it ends its month or has a first copy",
+        a_daily_point_stays_if_it_ends_its_month_or_has_a_first_copy },
+    { "no run of months is longer than we keep it", no_run_of_months_is_longer_than_we_keep_it },
+    { "lower settings apply with a prune of all that they do not keep",
+        lower_settings_apply_with_a_prune_of_all_that_they_do_not_keep },
     { "no retention ends during a loss", no_retention_ends_during_a_loss },
     { "a copy stays if an old row may need it", a_copy_stays_if_an_old_row_may_need_it },
     { "a prune covers only its tree and its time", a_prune_covers_only_its_tree_and_its_time },

@@ -12,13 +12,13 @@
     }
 #define UNTIL(time) .end_arrival = time, .end_ns = time
 
-static const struct history_span none, current = { { 50, 5, 50, 0 }, .reached_ns = 200 },
-                                       away = { { 20, 2, 20, 0 }, .reached_ns = 200 },
-                                       quiet = { { 50, 5, 50, 110 }, .reached_ns = 200 },
-                                       between = { { 50, 5, 50, 0 }, { 120, 7, 120, 0 }, 200 },
-                                       mirror = { .reached_ns = 200 },
-                                       unplugged = { { 55, 5, 55, 0 }, .reached_ns = 55 },
-                                       invented = { { 99, 9, 99, 0 }, .reached_ns = 200 };
+static const struct history_span none,
+    current = { { 50, 5, 50, .end_ns = 0 }, .reached_ns = 200 },
+    away = { { 20, 2, 20, .end_ns = 0 }, .reached_ns = 200 },
+    quiet = { { 50, 5, 50, .end_ns = 110 }, .reached_ns = 200 },
+    between = { { 50, 5, 50, .end_ns = 0 }, { 120, 7, 120, .end_ns = 0 }, .reached_ns = 200 },
+    mirror = { .reached_ns = 200 }, unplugged = { { 55, 5, 55, .end_ns = 0 }, .reached_ns = 55 },
+    invented = { { 99, 9, 99, .end_ns = 0 }, .reached_ns = 200 };
 
 static const struct {
     const char *reason;
@@ -138,7 +138,7 @@ static void
 a_point_from_a_clock_that_was_ahead_is_doubted(void)
 {
     const uint64_t hour = 3600 * UINT64_C(1000000000);
-    const struct history_span ahead = { { 50, 5, 3 * hour, 0 }, .reached_ns = 3 * hour };
+    const struct history_span ahead = { { 50, 5, .since_ns = 3 * hour }, .reached_ns = 3 * hour };
     const struct history_query query = { .at_ns = 4 * hour, .is_consistent = true };
     struct message_item next = { .seq = 6, .changed_ns = hour, .arrival = 60 };
     const struct past_rows rows = { &ahead, ROW(1, 10, 0, UNTIL(60)), &next };

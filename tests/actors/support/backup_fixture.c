@@ -16,7 +16,7 @@ struct reported reported;
 bool has_later_rows, is_batch_open, is_in_server;
 const struct backend_kind *backup_kind;
 char backup_directory[64];
-uint64_t backup_keep_days, offered_series = 7, deadline_ms, unended_changes;
+uint64_t backup_keep_days, backup_keep_months, offered_series = 7, deadline_ms, unended_changes;
 const struct backend_kind *backup_kind;
 bool has_second_run;
 
@@ -133,7 +133,10 @@ start_backup(void)
     pulls = inbox_open("reader");
     backup = actor_start(&backup_actor, "backup/0",
         &(struct backup_args){ .kind = backup_kind ? backup_kind : backend_kind_find("local"),
-            .backend = { .name = "b1", .place = backup_directory, .keep_days = backup_keep_days },
+            .backend = { .name = "b1",
+                .place = backup_directory,
+                .keep_days = backup_keep_days,
+                .keep_months = backup_keep_months },
             .indexes = "",
             .relay = is_in_server ? NULL : "server",
             .piece_bytes = 4096 },

@@ -4,7 +4,7 @@
 #include "actors/backup/backup.h"
 #include "actors/manifest/manifest.h"
 
-enum { HOUR_MS = 3600000, ROWS_MAX = 64 };
+enum { HOUR_MS = 3600000, ROWS_MAX = 256 };
 
 /* The messages of the backup so far. */
 struct reported {
@@ -31,8 +31,8 @@ extern bool is_in_server;        /* from the next start on, the backup is no wor
 extern uint64_t unended_changes; /* so far is the seq of an OFFERED behind its row */
 extern const struct backend_kind *backup_kind; /* for the next start; NULL: "local" */
 extern char backup_directory[64];
-extern uint64_t backup_keep_days, offered_series; /* for the next start */
-extern uint64_t deadline_ms;                      /* for the answer to the last message */
+extern uint64_t backup_keep_days, backup_keep_months, offered_series; /* for the next start */
+extern uint64_t deadline_ms; /* for the answer to the last message */
 /* For the next start. end_backup() resets both. */
 extern const struct backend_kind *backup_kind; /* NULL: "local" */
 extern bool has_second_run;                    /* the primary's marker also lists SECOND_RUN */

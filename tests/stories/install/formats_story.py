@@ -74,8 +74,8 @@ def renumber_log(directory):
 
 def renumber_marker(place):
     text = content_of(place + "/.knarr-place").decode()
-    has(text, "\nformat 1\n")
-    replace(place + "/.knarr-place", text.replace("\nformat 1\n", "\nformat 2\n"))
+    has(text, "\nformat 2\n")
+    replace(place + "/.knarr-place", text.replace("\nformat 2\n", "\nformat 3\n"))
 
 
 OFFLINE = ("doctor", "recover", "recover --from b1", "backup accept primary", "openviking export")
@@ -104,8 +104,8 @@ def test_a_primary_in_an_unknown_format_stays_untouched(site):
     crashed(site)
     renumber_marker(site.path("data/viking"))
     with untouched(site.path("data/viking")):
-        start_is_refused(site, "has format 2", ADVICE)
-        commands_refuse(site, OFFLINE, "has format 2", ADVICE)
+        start_is_refused(site, "has format 3", ADVICE)
+        commands_refuse(site, OFFLINE, "has format 3", ADVICE)
 
 
 def test_no_promotion_takes_a_primary_in_an_unknown_format_for_lost(site):
@@ -123,12 +123,12 @@ def test_a_primary_in_a_bucket_in_an_unknown_format_keeps_its_lease(site):
         site.write("a", "one", "--wait")
         site.stop(signal.SIGKILL)
         marker = f"/{service.bucket}/openviking/.knarr-place"
-        text = service.ask("GET", marker)[2].replace(b"\nformat 1\n", b"\nformat 2\n")
+        text = service.ask("GET", marker)[2].replace(b"\nformat 2\n", b"\nformat 3\n")
         assert service.ask("PUT", marker, "", text)[0] == 200
         before = service.stored(service.bucket)
         assert any(name.endswith("knarr-lease") for name in before)
-        start_is_refused(site, "has format 2", ADVICE)
-        commands_refuse(site, ["backup accept primary", "recover"], "has format 2", ADVICE)
+        start_is_refused(site, "has format 3", ADVICE)
+        commands_refuse(site, ["backup accept primary", "recover"], "has format 3", ADVICE)
         assert service.stored(service.bucket) == before
 
 
@@ -152,8 +152,8 @@ def test_a_backup_in_an_unknown_format_stays_untouched(site):
     crashed(site)
     renumber_marker(site.path("b1"))
     with untouched(site.path("b1")):
-        backup_stays_down(site, "has format 2")
-        backup_is_not_restored(site, "has format 2", ADVICE)
+        backup_stays_down(site, "has format 3")
+        backup_is_not_restored(site, "has format 3", ADVICE)
 
 
 def test_a_worker_prunes_nothing_in_an_unknown_format(site):
@@ -166,11 +166,11 @@ def test_a_worker_prunes_nothing_in_an_unknown_format(site):
     renumber_marker(site.path("far"))
     with untouched(site.path("far")):
         worker.start()
-        await_down(site, "far", "has format 2", ADVICE)
+        await_down(site, "far", "has format 3", ADVICE)
         for words in ["status"], ["--versions-before", "0s"], ["--versions-before", "0s", "--yes"]:
             done = site.run("--config", worker.conf, *words, name="knarr-worker")
             assert done.returncode == 1, words
-            has(done.stderr.decode(), "has format 2", ADVICE)
+            has(done.stderr.decode(), "has format 3", ADVICE)
 
 
 def test_an_intake_log_in_an_unknown_format_stays_untouched(site):

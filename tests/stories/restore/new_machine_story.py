@@ -85,7 +85,7 @@ def all_settings(site, encrypts):
     shutil.rmtree(site.path("photos"))
     other = everything(site.path("b"))
     said = recover(site, "--key", key)
-    has(said, "a: %s, versions for 365 days\n" % site.path("a"), "; paused", "knarr backup resume b", "recovered",
+    has(said, "a: %s, versions for 365 days and 12 months\n" % site.path("a"), "; paused", "knarr backup resume b", "recovered",
         "knarr restore " + site.path("photos"))
     assert (content_of(site.conf), os.stat(site.conf).st_mode & 0o777) == (text + b"\n", 0o600)
     has(recover(site, "--key", key), "stays as it is")

@@ -1,0 +1,114 @@
+/*
+ * months - finds the kept points that outlast keep_days, and the month that a full place gives up.
+ *
+ * No item says that it is a month's end. A daily point is one if the next daily point dates from another
+ * month (actors/manifest/thinning.h), so a history that began without months gains them as it is.
+ */
+#include "actors/backup/versions/versions.h"
+
+#include "actors/backup/claim/claim.h"
+
+#include <sys/param.h>
+
+constexpr uint64_t WEEK_NS = 7 * DAY_NS;
+
+uint64_t
+months_limit_ns(const struct backup *self)
+{
+    const struct lifecycle *rules = &self->claim->lifecycle.rules;
+
+    return decide_trusts_versioning(rules, self->manifest.head.keep_days) && rules->version_days > 0
+        ? MIN(rules->version_days, UINT64_MAX / 4 / DAY_NS) * DAY_NS
+        : UINT64_MAX;
+}
+
+uint64_t
+months_in_effect(const struct backup *self)
+{
+    uint64_t months = self->manifest.head.keep_months;
+
+    while (months > 0 && thinning_months_ns(months) > months_limit_ns(self))
+        months--;
+    return months;
+}
+
+/* Return the time of the next daily point, or else that of the point in force. */
+static uint64_t
+next_day_ns(struct manifest *manifest, const struct message_item *point)
+{
+    const struct message_segment *head = &manifest->head;
+    struct item next = { .row.arrival = point->arrival };
+    uint64_t since_ns = head->point_arrival > 0 ? head->point_ns : head->clock_ns;
+
+    for (uint64_t after = point->arrival;
+         history_point_from(manifest, after + 1, &next) && next.row.arrival > after;
+         after = next.row.arrival) {
+        if (next.row.period_ns >= DAY_NS) {
+            since_ns = next.row.since_ns;
+            break;
+        }
+    }
+    item_fini(&next);
+    return since_ns;
+}
+
+uint64_t
+months_keep_until_ns(struct backup *self, const struct retention *r,
+    const struct message_item *point)
+{
+    if (r->keep_months == 0 || point->period_ns < DAY_NS)
+        return 0;
+    return thinning_of_month(r,
+        &(struct month_facts){ .end_ns = point->end_use_ns,
+            .since_ns = point->since_ns,
+            .next_ns = next_day_ns(&self->manifest, point),
+            .is_first_copy = point->is_first_copy });
+}
+
+/* ---- a full place --------------------------------------------------------------------------- */
+
+/* Only its lifecycle rule frees the space of a bucket with versioning. */
+static bool
+may_give_up(const struct backup *self, const struct retention *r)
+{
+    const struct message_segment *head = &self->manifest.head;
+
+    return self->expiry.wants_room && r->is_full && !r->is_suspended && r->keep_months > 0 &&
+        self->claim->lifecycle.rules.versioning != VERSIONING_ON &&
+        (head->given_up_ns == 0 || head->given_up_ns + WEEK_NS <= r->now_ns);
+}
+
+bool
+months_find_spare(struct backup *self, const struct retention *r, struct history_point *first)
+{
+    const struct message_segment *head = &self->manifest.head;
+    struct item point = {};
+    uint64_t month_end_ns = 0, after = 0;
+
+    *first =
+        (struct history_point){ head->point_arrival, head->point_seq, .since_ns = head->point_ns };
+    if (!may_give_up(self, r))
+        return false;
+    while (history_point_from(&self->manifest, after + 1, &point) && point.row.arrival > after) {
+        const uint64_t own_end_ns = thinning_month_end_ns(point.row.since_ns);
+
+        if (thinning_retention_end_ns(r, point.row.end_use_ns) > r->now_ns ||
+            (after > 0 && own_end_ns != month_end_ns)) {
+            *first = (struct history_point){ point.row.arrival, point.row.seq,
+                .since_ns = point.row.since_ns };
+            break;
+        }
+        month_end_ns = own_end_ns;
+        after = point.row.arrival;
+    }
+    item_fini(&point);
+    return after > 0 && first->arrival > after;
+}
+
+uint64_t
+months_shortened_ns(const struct message_segment *head)
+{
+    const uint64_t since_ns = head->shortened_ns;
+
+    return since_ns + thinning_months_ns(head->keep_months) > head->clock_ns ? since_ns : 0;
+}

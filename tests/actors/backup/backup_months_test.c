@@ -1,0 +1,199 @@
+/* A backup with four days and two months. Its clock starts on 4 October. */
+
+#include "base/fault/fault.h"
+#include "tests/actors/support/history_fixture.h"
+#include "tests/check.h"
+
+static void
+begin_with_months(uint64_t months)
+{
+    backup_keep_months = months;
+    begin();
+}
+
+/* Let days go by with one change on each. The reviews run a little behind the changes. */
+static void
+live(unsigned days)
+{
+    while (days-- > 0) {
+        now_ns += DAY_NS;
+        tick();
+    }
+    pass(0);
+}
+
+/* End on 10 December, with versions from the middle and the end of each month. */
+static void
+live_until_december(void)
+{
+    live(10);
+    change("/a", "october");
+    live(25);
+    change("/a", "early");
+    live(10);
+    change("/a", "november");
+    live(15);
+    change("/a", "december");
+    live(7);
+}
+
+static void
+only_the_ends_of_the_newest_months_stay(void)
+{
+    begin_with_months(2);
+    live_until_december();
+    check(keeps("november october"));
+    live(21); /* 31 December */
+    check(keeps("november october") && count_bad_versions() == 0);
+    live(4);
+    check(keeps("november"));
+    live(30);
+    check(keeps("") && count_bad_versions() == 0);
+    end_backup();
+}
+
+static void
+a_history_without_months_gains_the_end_that_it_still_has(void)
+{
+    begin_with_months(0);
+    live(28); /* 1 November */
+    change("/a", "new");
+    stop_backup();
+    backup_keep_months = 2;
+    start_backup();
+    live(10);
+    check(keeps("old"));
+    end_backup();
+}
+
+static void
+a_backup_that_was_away_keeps_the_state_that_it_had(void)
+{
+    begin_with_months(2);
+    tick();
+    stop_backup();
+    now_ns += 90 * DAY_NS;
+    start_backup();
+    change("/a", "new");
+    live(10);
+    check(keeps("old"));
+    end_backup();
+}
+
+static void
+a_clock_that_jumps_ends_no_month(void)
+{
+    begin_with_months(2);
+    live_until_december();
+    for (int i = 0; i < 4; i++) {
+        pass(3650 * DAY_NS);
+        now_ns -= 7300 * DAY_NS;
+        pass(0);
+        now_ns += 3650 * DAY_NS;
+    }
+    check(keeps("november october") && count_bad_versions() == 0);
+    end_backup();
+}
+
+static void
+a_removal_stays_as_long_as_a_month_has_the_file(void)
+{
+    struct item last;
+
+    begin_with_months(2);
+    live(30);
+    change("/a", "new");
+    change("/a", nullptr);
+    live(10);
+    last = first_saved((struct item_search){ ITEMS_EARLIER, "/a", .arrival = INT64_MAX });
+    check(keeps("old") && last.path && last.row.kind == REMOVE);
+    item_fini(&last);
+    live(55);
+    check(keeps("") && !oldest_row("/a").path);
+    end_backup();
+}
+
+static void
+stay_full(unsigned days)
+{
+    while (days-- > 0) {
+        now_ns += DAY_NS;
+        pass_while_full();
+    }
+}
+
+static void
+a_full_place_gives_up_one_month_in_a_week(void)
+{
+    begin_with_months(12);
+    live_until_december();
+    fill_place();
+    stay_full(7);
+    check(keeps("november"));
+    stay_full(1);
+    check(keeps(""));
+    end_backup();
+    fault_plan(nullptr);
+}
+
+static void
+a_restart_does_not_shorten_that_week(void)
+{
+    begin_with_months(12);
+    live_until_december();
+    fill_place();
+    stay_full(1);
+    fault_plan(nullptr);
+    live(1);
+    stop_backup();
+    start_backup();
+    tick();
+    fill_place();
+    stay_full(1);
+    check(keeps("november"));
+    end_backup();
+    fault_plan(nullptr);
+}
+
+/* Invariant V3 in versions.h. */
+static void
+a_scan_does_not_miss_a_month_that_a_full_place_has_given_up(void)
+{
+    begin_with_months(12);
+    live_until_december();
+    fill_place();
+    stay_full(1);
+    crash();
+    start_backup();
+    check(keeps("november") && count_bad_versions() == 0);
+    end_backup();
+}
+
+static void
+a_scan_misses_a_months_content_that_is_gone(void)
+{
+    begin_with_months(2);
+    live_until_december();
+    pass(3650 * DAY_NS);
+    check(in_place("rm $(grep -rl october .knarr-prior)"));
+    check(count_bad_versions() == 1 && keeps("november"));
+    end_backup();
+}
+
+static const struct test tests[] = {
+    { "only the ends of the newest months stay", only_the_ends_of_the_newest_months_stay },
+    { "a history without months gains the end that it still has",
+        a_history_without_months_gains_the_end_that_it_still_has },
+    { "a backup that was away keeps the state that it had",
+        a_backup_that_was_away_keeps_the_state_that_it_had },
+    { "a clock that jumps ends no month", a_clock_that_jumps_ends_no_month },
+    { "a removal stays as long as a month has the file",
+        a_removal_stays_as_long_as_a_month_has_the_file },
+    { "a full place gives up one month in a week", a_full_place_gives_up_one_month_in_a_week },
+    { "a restart does not shorten that week", a_restart_does_not_shorten_that_week },
+    { "a scan does not miss a month that a full place has given up",
+        a_scan_does_not_miss_a_month_that_a_full_place_has_given_up },
+    { "a scan misses a month's content that is gone", a_scan_misses_a_months_content_that_is_gone },
+};
+
+TEST_MAIN(tests)
