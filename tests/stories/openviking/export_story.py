@@ -24,7 +24,7 @@ def put(path, text):
 
 def portable(site, name="b1"):
     """A backup whose directory every version of OpenViking finds."""
-    return {"name": name, "backend": "local", "local": {"workspace": site.path(name)}}
+    return {"name": name, "backend": "local", "keep_days": 0, "local": {"workspace": site.path(name)}}
 
 
 def exported(site):
