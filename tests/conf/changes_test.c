@@ -63,7 +63,8 @@ static const struct row rows[] = {
                 ",\"operations\":[{\"operation\":\"read\",\"priority\":3}],\"excludes\":["
                 "{\"type\":\"FileOverSizePolicy\",\"max_size_mb\":5}]"),
             ""),
-        ITEMS "['a'].operations: write -> read (priority 3); " ITEMS
+        ITEMS "['a'].keep_days: 30 -> 0; " ITEMS "['a'].keep_months: 12 -> 0; " ITEMS
+              "['a'].operations: write -> read (priority 3); " ITEMS
               "['a'].excludes:  -> excludes[0]: FileOverSizePolicy 5 MiB; " },
     { FILE_OF("", "", "", ""), FILE_OF("-2", "", "", "\"envelope\":\"v1\""),
         "!storage.workspace: /tmp/knarr-changes -> /tmp/knarr-changes-2; "

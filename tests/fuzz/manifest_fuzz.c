@@ -218,7 +218,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(place.kind->open(&place.backend, &args, &report) == DONE);
     put_parts(place, (struct view){ (const char *) data, size });
     intake_redo(place.kind, place.backend, &args, &report);
-    manifest_read_keep_days(place);
+    manifest_read_retention(place);
     if (manifest_open(&manifest, place, NULL, &report) == DONE) {
         read_items(&manifest);
         read_past(&manifest, manifest.head.point_ns, true);

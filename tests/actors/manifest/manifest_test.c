@@ -486,6 +486,25 @@ fail_to_read(struct backend *, struct fiber *, struct reading *, struct report *
 }
 
 static void
+a_manifest_without_months_gives_the_default_of_its_days(void)
+{
+    static const struct {
+        struct keep_settings stored;
+        uint64_t months;
+    } rows[] = { { { 30, 0 }, KEEP_MONTHS }, { { 7, 0 }, 0 }, { { 7, 3 }, 3 } };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        begin();
+        manifest.head.keep_days = rows[i].stored.days;
+        manifest.head.keep_months = rows[i].stored.months;
+        write_segments(1, 1);
+        check(manifest_read_retention(place).days == rows[i].stored.days);
+        check(manifest_read_retention(place).months == rows[i].months);
+        end();
+    }
+}
+
+static void
 a_manifest_that_cannot_be_read_does_not_turn_versions_off(void)
 {
     struct backend_kind failing;
@@ -494,7 +513,7 @@ a_manifest_that_cannot_be_read_does_not_turn_versions_off(void)
     write_segments(1, 1);
     failing = *place.kind;
     failing.read = fail_to_read;
-    check(manifest_read_keep_days(place) == 0);
+    check(manifest_read_retention(place).days == 0);
     check(manifest_read_retention((struct blocking){ &failing, place.backend, NULL }).days ==
         KEEP_DAYS);
     end();
@@ -605,6 +624,8 @@ static const struct test tests[] = {
         a_replay_reviews_a_prior_whose_row_has_got_a_new_hash },
     { "a summary does not leave out redone rows that it cannot read",
         a_summary_does_not_leave_out_redone_rows_that_it_cannot_read },
+    { "a manifest without months gives the default of its days",
+        a_manifest_without_months_gives_the_default_of_its_days },
     { "a manifest that cannot be read does not turn versions off",
         a_manifest_that_cannot_be_read_does_not_turn_versions_off },
     { "garbage is an empty manifest", garbage_is_an_empty_manifest },

@@ -154,6 +154,14 @@ def test_the_printed_commands_remove_all_plain_data_that_the_encryption_leaves(s
     site.knarr("verify", "--content")
 
 
+def test_a_new_key_says_how_long_versions_need_the_old_one(site):
+    site.configure([backup("b1", site.path("b1"), keep_days=None)])
+    site.knarr("key", "encrypt")
+    fill(site)
+    site.knarr("rm", "a", "--wait")
+    has(site.knarr("key", "rotate"), "retired key", "b1: such versions stay for 30 days, or 12 months if")
+
+
 def test_one_command_gives_all_files_a_new_key(site):
     site.configure()
     has(site.knarr("key", "encrypt"), DONE)  # the server has never run
