@@ -55,6 +55,7 @@
 #include "base/names/path.h"
 
 struct conf_backend;
+struct marker;
 
 struct backup_args {
     const struct backend_kind *kind; /* the plain kind, without the layer that encrypts */
@@ -66,7 +67,12 @@ struct backup_args {
     size_t piece_bytes;    /* the most content in one answer */
     size_t small_pulls;    /* a disk pulls this many small files at once; 0: no limit */
     bool is_read_only;     /* for a recovery that must not even apply the intake log */
+    const struct marker *frozen; /* of a promoted primary, and outlives the actor; else NULL */
 };
+
+/* The actor that only reads the history of a promoted primary (requests/frozen.c). */
+#define FROZEN_MAILBOX "backup/primary"
+constexpr uint64_t FROZEN_SERIAL = INT64_MAX;
 
 enum { NEAR_PULLS = 32 }; /* small_pulls, if the content comes from the same process */
 

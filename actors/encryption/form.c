@@ -23,7 +23,8 @@ form_of(const struct conf *conf, unsigned backup)
 {
     struct form form = form_keyed(conf);
 
-    form.encrypts &= conf->backups[backup].is_encrypted;
+    form.encrypts &= backup < conf->backup_count ? conf->backups[backup].is_encrypted
+                                                 : conf->primary.is_encrypted;
     return form;
 }
 

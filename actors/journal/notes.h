@@ -121,6 +121,8 @@ void journal_note_rejoined(struct catalog *);
 
 /* First, if it is planned: note that the old primary has all files, unless it has faults. */
 void journal_note_intact(struct catalog *, const char *place_id);
+/* Also if it is planned: the history of the backup at this place reaches up to now. */
+void journal_note_caught_up(struct catalog *, const char *place_id);
 /* The backup at this place becomes the primary. */
 enum outcome journal_note_promoted(struct catalog *, const char *place_id, struct report *);
 /* End the pause of that place, or it would be paused again when it next becomes a backup. */

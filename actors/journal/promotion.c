@@ -392,6 +392,12 @@ journal_note_intact(struct catalog *catalog, const char *place_id)
         journal_note_inherited(catalog, row_of_place(catalog, place_id).id);
 }
 
+void
+journal_note_caught_up(struct catalog *catalog, const char *place_id)
+{
+    feeds_note_caught_up(catalog, row_of_place(catalog, place_id).id);
+}
+
 struct release {
     struct catalog *catalog;
     const struct conf *conf;

@@ -71,7 +71,9 @@ on_stored_folders(void *arg, struct envelope *envelope)
     const struct message_stored_folders *m = &envelope_message(envelope)->stored_folders;
     unsigned b;
 
-    if (feed_find(arg, m->backup, m->session, &b))
+    if (m->backup == FROZEN_SERIAL)
+        folder_records_meet_frozen(arg, body_view(envelope_body(envelope)));
+    else if (feed_find(arg, m->backup, m->session, &b))
         folder_records_meet(arg, b, body_view(envelope_body(envelope)), false);
 }
 

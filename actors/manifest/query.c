@@ -78,7 +78,7 @@ add_point(struct history_span *span, const struct message_segment *head, struct 
  * Return true if files may have come and gone unseen between the span's point and the time:
  *
  *     1. A disk is away while a client creates a file, and removes it again.
- *     2. The catalog is lost. We promote the other backup, so its history is no longer read.
+ *     2. The catalog is lost. We promote the other backup, and later prune its history.
  *     3. The disk returns and reaches its next point, but gets no tombstone. No row shows the file.
  *
  * Test: a_backup_that_has_lagged_is_unsure_of_the_files_that_only_the_lost_catalog_knew, in

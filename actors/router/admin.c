@@ -116,7 +116,7 @@ authorize_prune(struct request *r, const struct envelope *envelope, const char *
     return false;
 }
 
-/* Pass the request to the journal. Nobody reads the primary's manifest, so it goes as a whole. */
+/* Pass the request to the journal. Nobody writes the primary's manifest, so it goes as a whole. */
 static void
 prune_former_history(struct request *r, const struct envelope *envelope,
     const struct message_prune_versions *m)
@@ -126,8 +126,8 @@ prune_former_history(struct request *r, const struct envelope *envelope,
     if (m->before_ns != UINT64_MAX || m->uri.length > 0)
         request_answer(r,
             report_set(&report, REFUSED, CAUSE_INVALID_ARGUMENT,
-                "the primary keeps no versions. To see what it still has from its time as a "
-                "backup: " CMD "knarr backup prune primary" CMD_END),
+                "the versions from the primary's time as a backup can only be removed all at once. "
+                "To see their size: " CMD "knarr backup prune primary" CMD_END),
             &report);
     else if (m->is_dry || authorize_prune(r, envelope, r->router->conf->primary.name))
         send_journal(r->router,

@@ -274,6 +274,7 @@ commit_catalog(struct swap *self, const char *backup, struct report *report)
     primary_note_ids(catalog, &self->place.marker);
     primary_forget_older_backup(catalog, backup);
     journal_note_intact(catalog, self->known.id);
+    journal_note_caught_up(catalog, self->place.marker.id);
     outcome = journal_note_promoted(catalog, self->place.marker.id, report);
     if (outcome == DONE)
         outcome = journal_note_demoted(catalog, self->conf, self->old, self->known.id, report);

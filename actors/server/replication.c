@@ -1,5 +1,6 @@
 /*
- * replication - the journal, the verifier, and an actor for each backup without a worker.
+ * replication - the journal, the verifier, and an actor for each backup without a worker. A promoted
+ * primary gets such an actor, too, which only reads its versions.
  *
  * The actor of a backup lives in a slot, which is part of the backup's serial number (conf/conf.h).
  * A reload stops and starts the actors of those serial numbers that end or begin.  New actors have
@@ -14,6 +15,7 @@
 #include "actors/server/server.h"
 #include "actors/verifier/verifier.h"
 #include "backends/shorthand.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -90,6 +92,50 @@ replication_start_backups(struct server *s, struct report *report)
             !backup_has_worker(&s->conf->backups[b]))
             outcome = start_backup(s, &s->conf->backups[b], report);
     return outcome;
+}
+
+static bool
+note_versions(void *has_versions, const struct message_segment *newest, struct view)
+{
+    *(bool *) has_versions = newest->keep_days > 0;
+    return false;
+}
+
+/* Return true if the primary has kept versions as a backup, or if a failure leaves that open. */
+static bool
+may_have_frozen_versions(const struct conf *conf)
+{
+    struct blocking place = { .kind = backend_kind_find(conf->primary.kind) };
+    bool has_versions = false;
+    struct report ignored;
+
+    if (!place_is_persistent(&conf->primary))
+        return false;
+    if (place_open_reader(conf, &conf->primary, place.kind, &place.backend, &ignored) != DONE)
+        return true;
+    const enum outcome outcome =
+        manifest_each_segment(place, note_versions, &has_versions, &ignored);
+
+    place.kind->close(&place.backend);
+    return has_versions || outcome != DONE;
+}
+
+/* While plain files are allowed, the manifest may have plain hashes, so its index stays in memory. */
+static enum outcome
+start_frozen(struct server *s, struct report *report)
+{
+    const struct conf *conf = s->conf;
+    AUTO_FREE char *indexes = indexes_of(s, &conf->primary);
+    struct backup_args args = { .kind = backend_kind_find(conf->primary.kind),
+        .indexes = conf->primary.is_encrypted && conf->allows_plain ? "" : indexes,
+        .piece_bytes = SIZE_MAX,
+        .is_read_only = true,
+        .frozen = &s->places.primary };
+
+    backend_args_of(conf, &conf->primary, &args.backend);
+    args.backend.encrypted = (struct encrypted_args){};
+    s->frozen = actor_start(&backup_actor, FROZEN_MAILBOX, &args, report);
+    return s->frozen ? DONE : REFUSED;
 }
 
 static void
@@ -196,7 +242,10 @@ replication_start(struct server *s, struct report *report)
 
     if (is_encrypting(&s->primary.encrypted) && remove_plain_indexes(s, report) != DONE)
         return REFUSED;
-    s->verifier = actor_start(&verifier_actor, "verifier", s->conf, report);
+    if (may_have_frozen_versions(s->conf) && start_frozen(s, report) != DONE)
+        return REFUSED;
+    s->verifier = actor_start(&verifier_actor, "verifier",
+        &(struct verifier_args){ s->conf, .has_frozen = s->frozen }, report);
     outcome = s->verifier ? replication_start_backups(s, report) : REFUSED;
     if (outcome == DONE)
         outcome = start_journal(s, report);

@@ -414,6 +414,7 @@ stop(struct server *s, struct report *report)
     actor_stop(&s->recovery);
     actor_stop(&s->reader);
     actor_stop(&s->verifier);
+    actor_stop(&s->frozen);
     for (size_t i = 0; i < BACKUPS_MAX; i++) /* all at once */
         actor_stop_by(&s->backups[i], 0);
     catalog_close(&s->catalog);

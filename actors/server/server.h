@@ -51,6 +51,7 @@ struct server {
 
     struct catalog *catalog;            /* the journal writes; the router and the reader read */
     struct actor *backups[BACKUPS_MAX]; /* by slot; NULL for a worker */
+    struct actor *frozen;               /* reads the versions of a promoted primary; or NULL */
     struct actor *reader, *verifier, *journal, *encryption, *policy, *router, *recovery;
     struct router_args router_args; /* the router reads them again after a reload */
 

@@ -27,8 +27,9 @@ struct sought_content {
 };
 
 /*
- * Append the body of an ACCESS_HISTORY for the backup with this index. It is answered with the
- * items of history_copies(), which are only candidates: you must hash them.
+ * Append the body of an ACCESS_HISTORY for the backup with this index, or with `backup_count` for a
+ * promoted primary. It is answered with the items of history_copies(), which are only candidates:
+ * you must hash them.
  */
 void copies_question(const struct conf *, unsigned backup, const struct sought_content *,
     struct bytes *question);

@@ -64,6 +64,7 @@ struct verifier {
     struct conf *conf;                          /* held */
     struct backup_handle *handles[BACKUPS_MAX]; /* by slot */
     struct histories *histories;                /* from the first question about the past on */
+    bool has_frozen;
 };
 
 static const struct report replaced = { CAUSE_NETWORK, "a reload has replaced the backup" };
@@ -540,7 +541,7 @@ on_past(void *arg, struct envelope *envelope)
     struct verifier *self = arg;
 
     if (!self->histories)
-        self->histories = histories_new(self->host, self->conf);
+        self->histories = histories_new(self->host, self->conf, self->has_frozen);
     histories_receive(self->histories, envelope);
 }
 
@@ -608,13 +609,15 @@ verifier_after_batch(void *arg)
 }
 
 static enum outcome
-verifier_open(void *arg, struct host *host, const void *conf, struct report *report)
+verifier_open(void *arg, struct host *host, const void *verifier_args, struct report *report)
 {
+    const struct verifier_args *args = verifier_args;
     struct verifier *self = arg;
 
     (void) report;
     self->host = host;
-    self->conf = conf_hold(conf);
+    self->conf = conf_hold(args->conf);
+    self->has_frozen = args->has_frozen;
     return DONE;
 }
 

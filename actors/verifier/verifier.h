@@ -16,10 +16,13 @@
  * A backup has no key, and a worker may lie. So a backup answers with stored bytes, and the server
  * checks them (backends/place/verified_read.h). The verifier touches no place. So one verifier
  * serves all backups, and a hanging place delays no other place.
- *
- * The arguments of the actor are a struct conf.
  */
 #include "actors/runtime/actor.h"
+
+struct verifier_args {
+    const struct conf *conf;
+    bool has_frozen; /* an actor answers for the history of a promoted primary */
+};
 
 extern const struct actor_kind verifier_actor;
 

@@ -74,9 +74,12 @@ static void
 note_backup(void *context, const struct earlier_backup *backup)
 {
     struct coverage *self = context;
+    const char *lag = earlier_is_frozen(backup) ? "has kept no versions since its promotion"
+                                                : "has not caught up to that time. See " CMD
+                                                  "knarr status" CMD_END;
     const char *lack = backup->keep_days == 0 ? "keeps no versions; see \"keep_days\" in ov.conf(5)"
         : backup->point_ns == 0               ? "has no complete history of that time"
-                                : "has not caught up to that time. See " CMD "knarr status" CMD_END;
+                                              : lag;
     const bool is_too_early = backup->keep_days > 0 && backup->first_ns > past.time.at_ns;
     char time[TEXT_FIELD_BYTES];
     char *warning = memory_print("'%s' %s%s%s", backup->name, lack,

@@ -70,6 +70,12 @@ earlier_is_same(const struct earlier_entry *self, const struct knarr_entry *pres
 }
 
 bool
+earlier_is_frozen(const struct earlier_backup *backup)
+{
+    return strcmp(backup->name, "primary") == 0;
+}
+
+bool
 earlier_lacks_mode(const struct earlier_entry *self)
 {
     return self->has_gap && self->entry.is_directory;

@@ -40,6 +40,9 @@ struct earlier_backup {
     uint64_t first_ns; /* its history begins at this time; 0: it has none */
 };
 
+/* Return true for a promoted primary, whose history ends at its promotion. */
+bool earlier_is_frozen(const struct earlier_backup *);
+
 /* One version of a path, or its absence if `exists` is false. */
 struct earlier_entry {
     struct knarr_entry entry;   /* `uri` is "" for a path without a URI */

@@ -87,12 +87,16 @@ verify_copy(void *comparison, const struct earlier_entry *found)
     return true;
 }
 
+/*
+ * A promoted primary would verify the very file that we are about to replace.
+ * Test: a_restore_does_not_take_the_present_file_for_its_own_backup, in versions_kept_story.py.
+ */
 static void
 ask_backup(void *comparison, const struct earlier_backup *backup)
 {
     struct comparison *self = comparison;
 
-    if (self->is_same || backup->keep_days == 0)
+    if (self->is_same || backup->keep_days == 0 || earlier_is_frozen(backup))
         return;
     self->backup = backup->name;
     compare(self,

@@ -34,6 +34,7 @@ struct past {
     struct rollback rollback;
     uint64_t restored;           /* files of a directory */
     struct knarr_result failure; /* of one of them */
+    bool has_versions;           /* a backup that keeps some has answered, or a promoted primary */
     bool is_answered;
 };
 
@@ -56,11 +57,13 @@ past_init(struct past *self, struct request *request)
 }
 
 static void
-add_problem(void *context, const struct earlier_backup *backup)
+note_backup(void *context, const struct earlier_backup *backup)
 {
+    struct past *self = context;
+
+    self->has_versions |= backup->keep_days > 0;
     if (*backup->failure)
-        json_object_set_new(((struct past *) context)->problems, backup->name,
-            text_json(backup->failure));
+        json_object_set_new(self->problems, backup->name, text_json(backup->failure));
 }
 
 static void
@@ -76,13 +79,14 @@ answer_list(struct request *request, enum history_rows rows,
     self.listing.scope = rows == ROWS_ALL ? SCOPE_PATH : SCOPE_CHILDREN;
     self.listing.rows = rows;
     self.listing.on_entry = add;
-    self.listing.on_backup = add_problem;
+    self.listing.on_backup = note_backup;
     (rows == ROWS_ALL ? earlier_list : earlier_list_deleted)(request->knarr, &self.listing,
         &self.result);
     if (!self.is_answered)
         answer_outcome(request, &self.result, self.uri,
-            json_pack("{s:O, s:b, s:O}", "entries", self.list, "has_more",
-                json_array_size(self.list) == limit, "unseen", self.problems));
+            json_pack("{s:O, s:b, s:O, s:b}", "entries", self.list, "has_more",
+                json_array_size(self.list) == limit, "unseen", self.problems, "has_versions",
+                self.has_versions));
     knarr_result_clear(&self.result);
     json_decref(self.list);
     json_decref(self.problems);

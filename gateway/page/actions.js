@@ -3,7 +3,7 @@
 import { backupName, keptMonths, knarr, versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
-import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
+import { first, folderOf, inside, nameOf, webdavOf } from "./uris.js";
 import { bytes, count, fullTime, make, showToast, versionTime } from "./words.js";
 
 const commands = (...lines) => make("pre", {}, make("code", {}, lines.join("\n")));
@@ -78,12 +78,16 @@ export async function share({ uri }) {
 
 /* ---- versions --------------------------------------------------------------------------------- */
 
+/* A promoted primary may have versions, too, which only a listing shows. */
+export const hasVersions = async () => versionedBackups().length > 0
+    || fetchResult("GET", "api/v1/fs/versions", { uri: first }).then((answer) => answer.has_versions, () => false);
+
 export const explainVersions = () => open("No versions are available", [
     text("No connected backup keeps versions. To keep replaced and deleted files, run on the server:"),
     commands(knarr(backupName() ? `config set backup.${backupName()}.keep_days 30` : "backup add NAME DIRECTORY"))]);
 
 export async function versions({ uri, isDeleted, isWatched }) {
-    if (versionedBackups().length === 0)
+    if (!await hasVersions())
         return explainVersions();
     const { entries, unseen } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
     const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `Backup '${name}' was not seen: ${reason}`));

@@ -1,7 +1,7 @@
 /* files - the list of files: a folder, with or without its deleted files, or the results of a search. */
 
 import * as actions from "./actions.js";
-import { knarr, versionedBackups } from "./backups.js";
+import { knarr } from "./backups.js";
 import { fetchResult } from "./server.js";
 import { addressOf, buckets, currentFolder, first, folderOf, inside, nameOf, rootOf, top } from "./uris.js";
 import { byId, bytes, count, fileTime, icon, make, numberFormat, setText, showToast } from "./words.js";
@@ -110,11 +110,11 @@ async function search(uri) {
 }
 
 async function list(uri) {
-    const backup = showsDeleted && versionedBackups()[0];
+    const listsDeleted = showsDeleted && await actions.hasVersions();
     const found = await fetchResult("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: maxEntries })
-        .catch((error) => (error.status === 404 && (uri === first || backup) ? [] : Promise.reject(error)));
+        .catch((error) => (error.status === 404 && (uri === first || listsDeleted) ? [] : Promise.reject(error)));
 
-    if (!backup)
+    if (!listsDeleted)
         return [found, found.length > 0 ? limit(found) : `This folder is empty.${isWritable(uri) ? " Drop files here, or choose Upload." : ""}`];
     const gone = await fetchResult("GET", "api/v1/fs/deleted", { uri });
 
@@ -214,8 +214,8 @@ byId("all").addEventListener("change", (event) => {
     showRows();
 });
 
-byId("deleted").addEventListener("click", () => {
-    if (!showsDeleted && versionedBackups().length === 0)
+byId("deleted").addEventListener("click", async () => {
+    if (!showsDeleted && !await actions.hasVersions())
         return actions.explainVersions();
     byId("deleted").ariaPressed = showsDeleted = !showsDeleted;
     setQuery("");

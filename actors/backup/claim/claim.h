@@ -25,6 +25,9 @@ void claim_redo_intake(struct backup *);
  * hashes. After a failure, the place must stay as it is.
  */
 enum outcome claim_note_plain(struct backup *, const char *id, struct report *);
+/* Create the directory for the index of the place with this id, and return its path. */
+char *claim_make_index(const struct backup *, const char *id);
+void claim_remove_index(const struct backup *, const char *id); /* which must be closed */
 
 /* claim.c */
 struct claim *claim_new(struct backup *, const struct message_assign *, struct view knowns);

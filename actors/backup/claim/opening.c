@@ -7,6 +7,7 @@
 
 #include "backends/request.h"
 #include "backends/shorthand.h"
+#include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/log.h"
 
@@ -48,10 +49,23 @@ claim_redo_intake(struct backup *self)
     self->args.kind->close(&backend);
 }
 
-static void
-remove_index(const char *path)
+char *
+claim_make_index(const struct backup *self, const char *id)
 {
-    const int directory = disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
+    char *path = memory_print("%s/%s", self->args.indexes, id);
+
+    disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
+    disk->mkdirat(AT_FDCWD, path, 0700);
+    return path;
+}
+
+void
+claim_remove_index(const struct backup *self, const char *id)
+{
+    AUTO_FREE char *path = memory_print("%s/%s", self->args.indexes, id);
+    const int directory = self->args.indexes[0]
+        ? disk->openat(AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0)
+        : -1;
 
     if (directory < 0)
         return;
@@ -89,12 +103,10 @@ claim_note_plain(struct backup *self, const char *id, struct report *report)
 
     if (!is_encrypting(&self->args.backend.encrypted) || !self->args.indexes[0] || !id[0])
         return DONE;
-    path = memory_print("%s/%s", self->args.indexes, id);
-    disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
-    disk->mkdirat(AT_FDCWD, path, 0700);
+    path = claim_make_index(self, id);
     outcome = note_plain_in(path, report);
     if (outcome != DONE) {
-        remove_index(path);
+        claim_remove_index(self, id);
         outcome = note_plain_in(path, report);
     }
     free(path);
@@ -108,21 +120,17 @@ claim_note_plain(struct backup *self, const char *id, struct report *report)
 static enum outcome
 open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 {
-    char *path = memory_print("%s/%s", self->args.indexes, self->claim->marker.id);
+    const char *id = self->claim->marker.id;
     enum outcome outcome = DONE;
 
     while (!self->manifest.index) {
         const bool is_on_disk = !backup_is_volatile(self) && self->args.indexes[0] &&
             self->index_faults < INDEX_FAULTS_MAX;
+        AUTO_FREE char *path = is_on_disk ? claim_make_index(self, id) : nullptr;
 
-        if (is_on_disk) {
-            disk->mkdirat(AT_FDCWD, self->args.indexes, 0700);
-            disk->mkdirat(AT_FDCWD, path, 0700);
-        }
-        if (self->index_faults > 0 && self->args.indexes[0])
-            remove_index(path);
-        outcome = manifest_open(&self->manifest, backup_place(self, fiber),
-            is_on_disk ? path : NULL, report);
+        if (self->index_faults > 0)
+            claim_remove_index(self, id);
+        outcome = manifest_open(&self->manifest, backup_place(self, fiber), path, report);
         if (!self->manifest.index)
             self->index_faults++;
         if (!is_on_disk) /* memory is the last resort */
@@ -130,7 +138,6 @@ open_manifest(struct backup *self, struct fiber *fiber, struct report *report)
     }
     self->manifest.has_secrets =
         self->manifest.had_plain && is_encrypting(&self->args.backend.encrypted);
-    free(path);
     return outcome;
 }
 

@@ -23,20 +23,30 @@ answers_must_wait(const struct backup *self)
     return self->phase == OPENING || self->rounds.is_saving;
 }
 
-/* Use the index of the last session, if its disk is writable. That index is never saved here. */
+static const struct marker *
+marker_of(const struct backup *self)
+{
+    return self->args.frozen ? self->args.frozen : &self->claim->marker;
+}
+
+/* Use the index of the last session, if its disk is writable. A backup never saves it here. */
 static enum outcome
 open_closed_manifest(struct backup *self, struct fiber *fiber, struct report *report)
 {
     const struct claim *claim = self->claim;
     const char *id =
-        claim->marker.id[0] ? claim->marker.id : claim->places.backups[claim->index].id;
+        marker_of(self)->id[0] ? marker_of(self)->id : claim->places.backups[claim->index].id;
     struct manifest *manifest = &self->accesses.answers.manifest;
-    char *path = memory_print("%s/%s", self->args.indexes, id);
+    char *path = self->args.frozen && self->args.indexes[0]
+        ? claim_make_index(self, id)
+        : memory_print("%s/%s", self->args.indexes, id);
     enum outcome outcome = DONE;
 
     self->accesses.answers.is_opening = true;
     if (self->args.indexes[0] && id[0])
         outcome = manifest_open(manifest, backup_place(self, fiber), path, report);
+    if (outcome == DONE && manifest->index && self->args.frozen)
+        frozen_save_index(manifest);
     if (!manifest->index ||
         catalog_is_broken(manifest->index, &(struct report){ CAUSE_NONE, "" })) {
         manifest_close(manifest);
@@ -110,18 +120,33 @@ pack_page(const struct backup *self, const struct message_segment *head,
 }
 
 static void
-answer_listing(const struct backup *self, const struct history *history,
+answer_listing(struct backup *self, struct fiber *fiber, const struct history *history,
     const struct message_list_past *m, struct bytes *body)
 {
     char *path = view_dup(m->path), *after = view_dup(m->after);
     const struct history_query query = history_query_of(m, path, after);
+    const struct message_segment head = history->manifest->head;
     struct history_page page = { .end = NULL };
 
     history_page(history, &query, &page);
-    pack_page(self, &history->manifest->head, &page, body);
+    if (self->args.frozen && query.rows == ROWS_ALL)
+        frozen_check_changes(self, fiber, &page.rows);
+    pack_page(self, &head, &page, body);
     history_page_fini(&page);
     free(path);
     free(after);
+}
+
+static enum outcome
+check_manifest(struct backup *self, struct fiber *fiber, struct report *report)
+{
+    if (!self->args.frozen &&
+        (!self->claim || !self->assigned.receives || backup_is_volatile(self)))
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s has no manifest",
+            self->args.backend.name);
+    if (self->phase == CLOSED && folder_file_show(self, fiber, report) != DONE)
+        return RETRY;
+    return self->args.frozen ? frozen_check_pruned(self, fiber, report) : DONE;
 }
 
 enum outcome
@@ -132,12 +157,10 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
                                                                  : &self->manifest };
     struct item row = { .path = NULL };
     struct message message;
+    const enum outcome outcome = check_manifest(self, fiber, report);
 
-    if (!self->claim || !self->assigned.receives || backup_is_volatile(self))
-        return report_set(report, REFUSED, CAUSE_UNSUPPORTED, "%s has no manifest",
-            self->args.backend.name);
-    if (self->phase == CLOSED && folder_file_show(self, fiber, report) != DONE)
-        return RETRY;
+    if (outcome != DONE)
+        return outcome;
     while (self->accesses.answers.is_opening && !fiber_is_cancelled(fiber))
         pool_wait(&(struct waiter){ host_pool(self->host), .fiber = fiber }, clock_ms() + POLL_MS);
     if (fiber_is_cancelled(fiber) ||
@@ -154,10 +177,13 @@ answers_give(struct backup *self, struct fiber *fiber, struct view question, str
     } else if (message_next(&question, &message) && message.tag == LIST_PAST &&
         !path_flaw(message.list_past.path)) {
         add_pending(self, message.list_past.path, &history);
-        history.marker = &self->claim->marker;
-        answer_listing(self, &history, &message.list_past, body);
+        history.marker = marker_of(self);
+        answer_listing(self, fiber, &history, &message.list_past, body);
     }
+    if (self->args.frozen && row.path)
+        frozen_doubt_sources(body);
     item_fini(&row);
     free(history.pending);
-    return catalog_is_broken(history.manifest->index, report) ? RETRY : DONE;
+    return history.manifest->index && catalog_is_broken(history.manifest->index, report) ? RETRY
+                                                                                         : DONE;
 }

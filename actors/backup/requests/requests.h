@@ -11,6 +11,7 @@
  *     scan.c      compares the place with the manifest
  *     access.c    reads and lists files
  *     answers.c   answers questions about the history
+ *     frozen.c    what differs if the place has become the primary
  */
 #include "actors/backup/core/core.h"
 
@@ -29,5 +30,14 @@ bool answers_must_wait(const struct backup *); /* the index is being opened or s
 enum outcome answers_give(struct backup *, struct fiber *, struct view question, struct bytes *body,
     struct report *);
 void answers_work(struct backup *); /* closes the manifest of a closed place after a while */
+
+/* frozen.c */
+/* REFUSED: a prune has removed the manifest, and we have dropped its index. */
+enum outcome frozen_check_pruned(struct backup *, struct fiber *, struct report *);
+void frozen_save_index(struct manifest *); /* so that the next opening reads only one segment */
+/* Turn the sources at clients' paths into guesses, so that other bytes there are no damage. */
+void frozen_doubt_sources(struct bytes *items);
+/* Correct the rows of a list of changes whose content the primary has replaced or removed. */
+void frozen_check_changes(struct backup *, struct fiber *, struct bytes *rows);
 
 #endif

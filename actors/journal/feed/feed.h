@@ -75,7 +75,8 @@ bool journal_is_pending(struct catalog *, const char *backup, const char *path,
     const struct entry *copy);
 /* Keep the tombstones for a promoted place, as for a disk that has left. */
 void feeds_note_promoted(struct catalog *, uint32_t id);
-void feeds_note_demoted(struct catalog *, uint32_t id); /* notes whether we still have them all */
+void feeds_note_caught_up(struct catalog *, uint32_t id); /* the place has all rows up to now */
+void feeds_note_demoted(struct catalog *, uint32_t id);   /* notes whether we still have them all */
 enum outcome feed_register(struct journal *, unsigned backup, struct report *); /* sets the id */
 enum outcome feed_load(struct journal *, unsigned backup, struct report *);
 enum outcome feeds_retire_others(struct journal *, struct report *);
@@ -197,6 +198,8 @@ void macs_complete_marker(struct journal *, struct marker *); /* for a backup */
 /* folder_records.c */
 /* Take over what a backup's stored record knows, if that is news. Call before the FEED. */
 void folder_records_meet(struct journal *, unsigned backup, struct view record, bool is_other_disk);
+/* Take only the private marks from the record of a promoted primary, whose alarms are outdated. */
+void folder_records_meet_frozen(struct journal *, struct view record);
 /* Return the FOLDER_ALARMs that a recovery has found, and that no watched folder has taken over yet. */
 struct view folder_records_unclaimed(struct journal *);
 void folder_records_drop_unclaimed(struct journal *, const char *path);

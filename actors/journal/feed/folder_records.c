@@ -297,6 +297,17 @@ folder_records_meet(struct journal *self, unsigned b, struct view record, bool i
     limits_send(self, b);
 }
 
+/* Test: the_versions_of_a_promoted_primary_stay_private_under_a_new_catalog, in private_folders_story.py. */
+void
+folder_records_meet_frozen(struct journal *self, struct view record)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes marks =
+        marks_of(believed_record(self->conf, record).homes);
+
+    folder_owners_inherit(self, bytes_view(&marks));
+    host_post(self->host, FROZEN_MAILBOX, &(struct message){ .tag = TUNE }, NULL);
+}
+
 /* ---- settled losses ------------------------------------------------------------------------ */
 
 bool

@@ -17,6 +17,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/rows/rows.h"
+#include "backends/place/marker.h"
 #include "base/clock.h"
 
 #include <string.h>
@@ -163,6 +164,22 @@ pins_keep(struct journal *self, struct step *step)
     }
 }
 
+/* Append the REACH of a promoted primary. No change reaches its history, so it is never the newest. */
+static void
+add_frozen_reach(struct journal *self, struct message_reach reach, struct bytes *reaches)
+{
+    struct catalog_backup row;
+
+    if (self->marker && self->marker->id[0] &&
+        catalog_backup_by_place(self->catalog, self->marker->id, &row)) {
+        const struct place_record record = place_record_load(self->catalog, row.id);
+
+        reach.recovery_seq = record.recovery_seq;
+        reach.recovery_ns = record.recovery_ns;
+    }
+    message_append(&(struct message){ .tag = REACH, .reach = reach }, reaches);
+}
+
 /* Pass a LIST_PAST on to the verifier, with a REACH for each backup and a client's LOST_ROWs. */
 static void
 pass_listing(struct journal *self, const struct message_list_past *m, bool is_own)
@@ -179,6 +196,10 @@ pass_listing(struct journal *self, const struct message_list_past *m, bool is_ow
                                catalog_number(self->catalog, PLAIN_UNTIL), is_own } },
             &reaches);
     }
+    add_frozen_reach(self,
+        (struct message_reach){ FROZEN_SERIAL, .newest_seq = UINT64_MAX,
+            .plain_ns = catalog_number(self->catalog, PLAIN_UNTIL), .is_for_journal = is_own },
+        &reaches);
     if (!is_own)
         lost_rows_pack(self, m, &reaches);
     body_take(&body, &reaches);

@@ -275,7 +275,7 @@ folder_refills_work(struct journal *self)
         folder_records_drop_unwatched(self, view_of(folder->path));
         if (folder->refill && !is_wanted(folder))
             folder_refill_drop(folder);
-        if (!alarm_lacks_ledger(folder->alarm) || conf_durable_receivers(self->conf) == 0)
+        if (!alarm_lacks_ledger(folder->alarm))
             continue;
         if (!folder->refill) {
             folder->refill = memory_new(sizeof *folder->refill);

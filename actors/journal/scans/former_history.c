@@ -1,9 +1,9 @@
 /*
  * former_history - what a promoted primary still has from its time as a backup.
  *
- * A primary keeps no history, so nobody reads the manifest, the versions and the recovery kits. They
- * are no findings, either. They matter in two places: a prune measures or removes them, and an audit
- * of the keys counts them, because they are never converted.
+ * The manifest, the versions and the recovery kits are no findings, and nothing changes them
+ * (actors/backup/requests/frozen.c). A prune measures or removes them, and an audit of the keys counts
+ * them, because they are never converted.
  */
 #include "actors/journal/scans/scans_internal.h"
 

@@ -12,7 +12,8 @@ enum { JOBS_MAX = 32, SILENCE_MS = 30000, SLOW_MS = 500, REST_FACTOR = 4 };
 static void
 add_backup(struct histories *self, unsigned b)
 {
-    const struct conf_backend *conf = &self->conf->backups[b];
+    const bool is_frozen = b == self->conf->backup_count;
+    const struct conf_backend *conf = is_frozen ? &self->conf->primary : &self->conf->backups[b];
     struct histories_backup *backup = &self->backups[self->count++];
     const struct form form = form_of(self->conf, b);
     const struct backend_args args = {
@@ -30,11 +31,12 @@ add_backup(struct histories *self, unsigned b)
     backup->is_encrypted = form.encrypts;
     backup->keys = form.keys;
     backup->route = (struct proxy_route){ .host = self->host,
-        .backup = conf->serial,
+        .backup = is_frozen ? FROZEN_SERIAL : conf->serial,
+        .is_unassigned = is_frozen,
         .is_far = histories_distance(conf) != ON_DISK,
         .silence_ms = SILENCE_MS,
         .first_ticket = FIRST_TICKET + clock_ns() };
-    strcpy(backup->route.mailbox, backup_mailbox(conf, name));
+    strcpy(backup->route.mailbox, is_frozen ? FROZEN_MAILBOX : backup_mailbox(conf, name));
     backup->kind = form.keys ? encrypted_kind(&proxy_kind) : &proxy_kind;
     backup->kind->open(&backup->backend, &args, &ignored);
 }
@@ -48,14 +50,14 @@ histories_distance(const struct conf_backend *backup)
 }
 
 struct histories *
-histories_new(struct host *host, const struct conf *conf)
+histories_new(struct host *host, const struct conf *conf, bool has_frozen)
 {
     struct histories *self = memory_new(sizeof *self);
 
     self->host = host;
     self->conf = conf_hold(conf);
     self->listings = self->reads = (struct fibers){ .owner = self, .limit = JOBS_MAX };
-    for (enum distance distance = ON_DISK; distance <= IN_BUCKET; distance++)
+    for (enum distance distance = ON_DISK; distance <= IN_BUCKET; distance++) {
         for (unsigned b = 0; b < conf->backup_count; b++) {
             const struct conf_backend *backup = &conf->backups[b];
 
@@ -64,6 +66,10 @@ histories_new(struct host *host, const struct conf *conf)
                 histories_distance(backup) == distance)
                 add_backup(self, b);
         }
+        if (has_frozen && histories_distance(&conf->primary) == distance &&
+            conf->backup_count < BACKUPS_MAX) /* or no bit may be left for it */
+            add_backup(self, (unsigned) conf->backup_count);
+    }
     return self;
 }
 
@@ -121,7 +127,7 @@ histories_work(struct histories *self)
 bool
 histories_selects(const struct histories_backup *backup, struct view name)
 {
-    return name.length == 0 || view_is(name, backup->conf->name);
+    return !backup->is_pruned && (name.length == 0 || view_is(name, backup->conf->name));
 }
 
 /* A place that hangs must not delay each file of a recovery. So a slow failure starts a backoff. */
@@ -132,12 +138,14 @@ histories_ask(struct histories_backup *self, struct fiber *fiber, struct view qu
     const uint64_t began_ms = clock_ms();
     enum outcome outcome;
 
-    if (began_ms < self->retry_ms) {
+    if (began_ms < self->retry_ms || self->is_pruned) {
         *report = self->failure;
         return RETRY;
     }
     outcome = proxy_ask_history(self->route.handle, fiber, question, answer, report);
-    if (outcome != DONE && clock_ms() - began_ms >= SLOW_MS) {
+    self->is_pruned |= self->route.backup == FROZEN_SERIAL && outcome == REFUSED &&
+        report->cause == CAUSE_UNSUPPORTED;
+    if (outcome != DONE && (clock_ms() - began_ms >= SLOW_MS || self->is_pruned)) {
         self->failure = *report;
         self->retry_ms = clock_ms() + REST_FACTOR * (clock_ms() - began_ms);
     }

@@ -2,7 +2,8 @@
 #define ACTORS_VERIFIER_PAST_HISTORIES_H
 /*
  * histories - lets clients list and read earlier versions. The verifier asks the manifests of all
- * backups, merges their answers, and checks the content that it passes on.
+ * backups, merges their answers, and checks the content that it passes on. A promoted primary counts
+ * as one of them (actors/backup/requests/frozen.c).
  *
  *     histories.c  the backups, and a job for each request
  *     listing.c    LIST_PAST: asks all backups, and merges their rows (actors/past/past.h)
@@ -18,13 +19,14 @@
 
 enum distance { ON_DISK, AT_WORKER, IN_BUCKET };
 
-/* A backup with a manifest. */
+/* A backup with a manifest, or a primary that still has one from before its promotion. */
 struct histories_backup {
     const struct conf_backend *conf;
-    unsigned index; /* in the configuration */
+    unsigned index; /* in the configuration; the primary's is `backup_count` */
     struct proxy_route route;
     struct keys *keys; /* of the workspace; or NULL */
     bool is_encrypted;
+    bool is_pruned; /* of the primary: it has no history any more */
     const struct backend_kind *kind;
     struct backend *backend; /* decrypts any encrypted file */
     struct report failure;   /* a slow failure also stands for the answers until `retry_ms` */
@@ -42,7 +44,7 @@ struct histories {
 };
 
 /* For the verifier. */
-struct histories *histories_new(struct host *, const struct conf *);
+struct histories *histories_new(struct host *, const struct conf *, bool has_frozen);
 void histories_free(struct histories **);
 bool histories_fits(const struct histories *, const struct conf *); /* has the same backups */
 void histories_receive(struct histories *, struct envelope *);      /* a request, or an ACCESSED */

@@ -131,8 +131,9 @@ print_sum(const struct extras *self, const char *name)
             self->versions, name);
     if (self->history_bytes > 0)
         text_advice(stdout,
-            "%s of history: the manifest and versions from the primary's time as a backup. Nothing "
-            "reads them. To remove them: " CMD "knarr backup prune %s --yes" CMD_END,
+            "%s of history: the versions from the primary's time as a backup, which you can still "
+            "restore. To give them up, once nothing else is left to prune: " CMD
+            "knarr backup prune %s --yes" CMD_END,
             size_text(self->history_bytes, size), name);
     if (self->versions + self->unknown + self->lost + self->set_aside + self->special +
             self->unreplicated + self->history_bytes ==
@@ -185,35 +186,34 @@ list_extras(struct call *call, const char *name)
     return call_end(&result);
 }
 
-static enum exit_code
-remove_extras(struct call *call, const char *name, uint64_t history_bytes)
-{
-    struct knarr_result result;
-    const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.count : 0;
-
-    if (call_end(&result) != EXIT_DONE || extras_await(call, name, is_prunable, files) != EXIT_DONE)
-        return EXIT_FAILED;
-    if (options.json)
-        printf("{\"files\":%" PRIu64 ",\"removed\":true}\n", files);
-    else if (files > 0 || history_bytes == 0)
-        printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file was" : "files were",
-            name);
-    return EXIT_DONE;
-}
-
-/* Only the server's owner may remove a history, so don't ask for that unless there is one. */
+/*
+ * Other commands advise this prune for a few files, and that must not cost a promoted primary its
+ * versions. So they go only if there is nothing else to remove.
+ */
 static enum exit_code
 remove_all(struct call *call, const char *name)
 {
     char size[TEXT_FIELD_BYTES];
+    struct knarr_result result;
+    const uint64_t files = knarr_prune(call->knarr, name, &result) == KNARR_DONE ? result.count : 0;
     uint64_t bytes;
 
-    if (!prune_history(call, name, true, &bytes) ||
-        (bytes > 0 && !prune_history(call, name, false, &bytes)))
+    if (call_end(&result) != EXIT_DONE ||
+        extras_await(call, name, is_prunable, files) != EXIT_DONE ||
+        !prune_history(call, name, true, &bytes) ||
+        (files == 0 && bytes > 0 && !prune_history(call, name, false, &bytes)))
         return EXIT_FAILED;
-    if (bytes > 0 && !options.json)
+    if (options.json)
+        printf("{\"files\":%" PRIu64 ",\"removed\":true}\n", files);
+    else if (files == 0 && bytes > 0)
         printf("Removed %s of history from the primary.\n", size_text(bytes, size));
-    return remove_extras(call, name, bytes);
+    else
+        printf("%" PRIu64 " %s removed from '%s'\n", files, files == 1 ? "file was" : "files were",
+            name);
+    if (!options.json && files > 0 && bytes > 0)
+        printf("Its %s of history stay. To give up those versions, too, repeat the command.\n",
+            size_text(bytes, size));
+    return EXIT_DONE;
 }
 
 static const char *

@@ -296,6 +296,24 @@ def test_a_closed_backup_shows_its_marks_before_its_past(site):
     expect_private(site)
 
 
+def test_the_versions_of_a_promoted_primary_stay_private_under_a_new_catalog(site):
+    remove_folder(site)
+    before = now()
+    site.knarr("rm", "-r", URI, "--wait")
+    site.in_sync()
+    site.knarr("promote", "a", "--yes")
+    site.stop()
+    conf = json.loads(content_of(site.conf))
+    del conf["storage"]["agfs"]["backups"]
+    site.write_conf(json.dumps(conf))
+    shutil.rmtree(site.path("data/.knarr"))
+    site.start()
+    for words in ("ls", "-r", "viking://resources", "--at", before), ("ls", "--deleted", "-r", "viking://resources"):
+        assert "lover" not in said(run(site, BOB, *words))
+    has(said(run(site, BOB, "cat", URI + "/letters/lover.txt", "--at", before)), "private")
+    assert run(site, ANN, "cat", URI + "/letters/lover.txt", "--at", before).stdout == SECRET
+
+
 def test_a_record_neither_hands_over_a_copy_nor_closes_a_shared_one(site):
     folder = remove_folder(site)
     site.write("shared/a", "for all")

@@ -453,6 +453,9 @@ def miss_a_file(site, lost):
     site.knarr("promote", "new", "--yes")
     site.start()
     site.in_sync()
+    site.knarr("get", "-r", ".", site.path("before the prune"), "--at", then)
+    assert os.path.exists(site.path("before the prune/d"))
+    site.knarr("backup", "prune", "primary", "--yes")
     return then
 
 

@@ -14,7 +14,7 @@ from proxy import Proxy
 from services import Ceph
 from support import Site, attributes, backup, content_of, encryption, former_primary, has, new_machine, until
 from support.buckets import VERSIONING, content, set_up, store
-from support.promotion import FILES, backups, fill, is_healthy, serves_files
+from support.promotion import FILES, backups, fill, is_healthy, make_past, restores_past, serves_files, shows_past
 
 DISK, BUCKET = "a disk", "a bucket"
 NUMBERS = itertools.count()
@@ -129,6 +129,26 @@ def test_no_file_is_touched_after_a_loss(site, bucket, old, new, is_encrypted):
     assert (bucket.changes_of_files(), identities(site, bucket, new, "new")) == ([], before)
     assert bucket.has_lease("new") == (new == BUCKET)
     site.write("later", "x")
+
+
+@pytest.mark.parametrize("is_versioned, is_encrypted, is_planned", [(False, False, True), (False, True, False), (True, False, False), (True, True, True)])
+def test_a_promoted_bucket_serves_its_versions(site, bucket, is_versioned, is_encrypted, is_planned):
+    if is_versioned:
+        set_up(bucket.target, bucket.bucket, "versioning", VERSIONING)
+    configure(site, bucket, is_encrypted=is_encrypted)
+    site.start()
+    before = make_past(site)
+    if not is_planned:
+        lose_primary(site, bucket)
+    site.knarr("promote", "new", "--yes")
+    if not is_planned:
+        site.start()
+    shows_past(site, before)
+    restores_past(site, before)
+    if not is_planned:
+        site.knarr("backup", "prune", "primary", "--yes")  # what the restore has set aside
+    has(site.knarr("backup", "prune", "primary", "--yes"), "of history")
+    site.refused("cat", "letter", "--at", before, "--from", "primary")
 
 
 @pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])

@@ -252,7 +252,7 @@ def test_the_history_is_no_finding_and_a_prune_removes_it(site):
     has(listed, "of history", "knarr backup prune primary --yes")
     assert ".knarr-prior" not in listed, listed
     assert [one["state"] for one in json.loads(site.knarr("backup", "prune", "primary", "--json"))] == ["history"]
-    has(site.refused("backup", "prune", "primary", "--versions-before", "0s", "--yes"), "keeps no versions")
+    has(site.refused("backup", "prune", "primary", "--versions-before", "0s", "--yes"), "all at once")
     has(history_of(site), ".knarr-prior")
     has(site.knarr("backup", "prune", "primary", "--yes"), "Removed")
     assert history_of(site) == []
