@@ -267,9 +267,6 @@ meaning_of(const struct recovery_run *run, size_t kind)
 {
     const struct summary *self = &run->summary;
 
-    if (kind == NOTE_ALARM && run_is_in_place(run))
-        return "these watched folders had lost many files, and nobody had answered the alarm. A "
-               "primary serves no versions, so only another backup can undo the loss afterwards";
     if (kind == NOTE_ALARM && run->destination->extraction)
         return "these watched folders had lost many files, and nobody had answered the alarm. The "
                "copied files may be an attacker's, so repeat the command with that time, and with "

@@ -129,8 +129,6 @@ check_and_preview(struct promote *self)
     self->revision.conf = draft_in_memory(self);
     goes_on = promote_in_child(self, check_lost) == EXIT_DONE && loss_check_and_preview(self);
     conf_free(&self->revision.conf);
-    if (goes_on)
-        recovery_warn_of_alarms(self->new_machine);
     if (goes_on && may_have_worker(self->new_machine))
         warn_of_other_user(self->new_machine);
     if (goes_on && outcome != DONE && !options.yes)

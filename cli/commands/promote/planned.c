@@ -58,7 +58,6 @@ check_and_preview(struct promote *self)
 {
     struct knarr_result result;
     const bool goes_on = promote_draft(self) && ask(self, "", &result) &&
-        alarm_allows_promotion(self) &&
         (result.is_busy || promote_in_child(self, suited_check) == EXIT_DONE);
 
     if (goes_on)
@@ -211,7 +210,7 @@ switch_over(struct promote *self)
     struct knarr_result result;
 
     fault_point("promotion_verified");
-    if (!alarm_allows_promotion(self) || !ask(self, self->old_name, &result))
+    if (!ask(self, self->old_name, &result))
         return EXIT_FAILED;
     if (result.is_busy)
         return call_failed("'%s' is being compared again. Repeat the command", self->name);

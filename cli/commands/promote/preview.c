@@ -9,7 +9,6 @@
 #include "cli/line/options.h"
 #include "cli/output/text.h"
 #include "cli/setup/risks.h"
-#include "client/backups/earlier.h"
 #include "conf/changes.h"
 
 #include <inttypes.h>
@@ -91,96 +90,6 @@ print_loss(const struct promote *self, const struct conf_backend *backup)
         text_line(stdout, "The server gets a new catalog in %s.", self->conf->workspace);
 }
 
-/* ---- versions -------------------------------------------------------------------------------- */
-
-struct reach {
-    const char *promoted;
-    bool has_others; /* another backup has versions, or may have some */
-};
-
-/* We have asked about 1970, so the next recovery point is the oldest one that the backup keeps. */
-static void
-note_reach(void *context, const struct earlier_backup *backup)
-{
-    struct reach *self = context;
-    char time[TEXT_FIELD_BYTES];
-
-    if (strcmp(backup->name, self->promoted) == 0 ||
-        (!*backup->failure && (backup->keep_days == 0 || backup->next_ns == 0)))
-        return;
-    self->has_others = true;
-    if (*backup->failure)
-        text_line(stdout, "'%s' does not answer, so it is not known how far back it reaches.",
-            backup->name);
-    else
-        text_line(stdout, "'%s' can restore files as far back as %s.", backup->name,
-            text_time(backup->next_ns, time));
-}
-
-static bool
-skip_entry(void *context, const struct earlier_entry *entry)
-{
-    (void) context, (void) entry;
-    return true;
-}
-
-/* False: the server could not tell. */
-static bool
-ask_for_reach(struct knarr *knarr, struct reach *reach)
-{
-    struct earlier_listing listing = { { .at_ns = 1 }, "/", SCOPE_PATH, skip_entry, note_reach,
-        .context = reach };
-    struct knarr_result result;
-    const bool is_known = earlier_list(knarr, &listing, &result) == KNARR_DONE;
-
-    knarr_result_clear(&result);
-    return is_known;
-}
-
-/* Without a server we only have the settings, and a worker has its own. */
-static void
-estimate_reach(const struct promote *self, struct reach *reach)
-{
-    for (size_t b = 0; b < self->conf->backup_count; b++) {
-        const struct conf_backend *other = &self->conf->backups[b];
-
-        if (strcmp(other->name, self->name) == 0 || promote_goes_without(self, other->name) ||
-            (other->keep_days == 0 && !backup_has_worker(other)))
-            continue;
-        reach->has_others = true;
-        if (backup_has_worker(other))
-            text_line(stdout, "'%s' keeps versions for as long as its worker's settings say.",
-                other->name);
-        else
-            text_line(stdout, "'%s' reaches back %" PRIu64 " day%s, or to the day it was added.",
-                other->name, other->keep_days, other->keep_days == 1 ? "" : "s");
-    }
-}
-
-static void
-print_versions(const struct promote *self, const struct conf_backend *backup)
-{
-    struct reach reach = { self->name, .has_others = false };
-
-    if (backup->keep_days > 0)
-        text_line(stdout,
-            "A primary keeps no versions, so those on '%s' can no longer be restored.", self->name);
-    if (!self->old_name || !ask_for_reach(self->call->knarr, &reach))
-        estimate_reach(self, &reach);
-    if (backup->keep_days > 0 && !reach.has_others)
-        puts("No other backup has versions from before now.");
-    if (backup->keep_days > 0 && !self->old_name && self->conf->folder_count > 0)
-        text_advice(stdout,
-            "Warning: if a watched folder has lost files, to ransomware or by accident, the "
-            "versions "
-            "on '%s' may be their last good copies. To keep them, run instead: " CMD
-            "knarr recover%s%s" CMD_END,
-            self->name, self->new_machine ? " --location " : "",
-            self->new_machine ? shell_word(self->new_machine->location).text : "");
-}
-
-/* ---- before and after ------------------------------------------------------------------------ */
-
 void
 preview_print(const struct promote *self, uint64_t uploads)
 {
@@ -198,7 +107,6 @@ preview_print(const struct promote *self, uint64_t uploads)
                 "The folder %s gets a second copy, on the new primary. Its watcher sends whatever "
                 "is missing there.",
                 self->conf->folders[i].path);
-    print_versions(self, backup);
     warn_of_full_disks(self->conf->workspace, backup);
     if (self->revision.conf)
         risks_preview(self->conf, self->revision.conf);
@@ -223,8 +131,8 @@ preview_print_result(const struct promote *self, const struct conf *next)
     warn_of_full_disks(next->workspace, &next->primary);
     if (suited_has_versions(next))
         text_advice(stdout,
-            "It still has versions from its time as a backup. To see their size: " CMD
-            "knarr backup prune primary" CMD_END);
+            "It keeps the versions from its time as a backup, but adds none. To see their "
+            "size: " CMD "knarr backup prune primary" CMD_END);
     if (self->old_name && !old)
         puts("The old primary is too small for a backup, so knarr no longer uses its files.");
     if (old)

@@ -9,7 +9,6 @@
  *     loss.c      after the loss of the primary or its catalog
  *     location.c  the same on a new machine, where the settings come from the backup's kit
  *     suited.c    checks the backup's disk or bucket
- *     alarm.c     protects the versions that a folder's alarm needs
  *     preview.c   says what will change
  *
  * Only root may be able to write ov.conf, and the server's files must belong to the server's user.
@@ -88,9 +87,6 @@ enum exit_code location_run(struct promote *);
 /* suited.c */
 enum exit_code suited_check(struct promote *);     /* for a child; `revision.conf` may be NULL */
 bool suited_has_versions(const struct conf *next); /* on the new primary */
-
-/* alarm.c. Asks the server. False: the refusal is printed. */
-bool alarm_allows_promotion(const struct promote *);
 
 /* preview.c */
 void preview_print(const struct promote *, uint64_t uploads);

@@ -88,29 +88,6 @@ recovery_read_folders(struct recovery *self, const struct conf *conf)
             read_later_work(folders, catalog, &alarm);
 }
 
-void
-recovery_warn_of_alarms(const struct recovery *self)
-{
-    struct view rest = folder_record_parse_file(bytes_view(&self->folders.origin_file)).alarms;
-    struct message_alarm alarm;
-
-    if (self->folders.is_origin_unread)
-        recovery_say(self,
-            "The backup cannot tell whether a watched folder had an alarm, because its record is "
-            "damaged or unreadable. A primary serves no versions, so if files were deleted or "
-            "overwritten, and no other backup can undo that, use 'knarr recover --location' "
-            "instead.");
-    while (packed_alarms_next(&rest, &alarm)) {
-        AUTO_FREE char *copy = view_dup(alarm.path);
-        char uri[URI_BYTES_MAX + 1];
-
-        recovery_say(self,
-            "The watched folder %s had an alarm. A primary serves no versions, so unless another "
-            "backup can undo that loss, use 'knarr recover --location' instead.",
-            path_to_uri_or_path(copy, uri));
-    }
-}
-
 static struct fate
 fate_of(const struct recovery *self, const char *copy)
 {

@@ -11,7 +11,7 @@
 
 #include "actors/encryption/key_store.h"
 #include "actors/encryption/root_keys.h"
-#include "actors/manifest/folder_record.h"
+#include "actors/manifest/manifest.h"
 #include "actors/recovery/location.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
@@ -376,19 +376,6 @@ warn_of_kit(const struct recovery *self, const struct kit_list *kits, const stru
             stderr);
 }
 
-/* A backup has no such file if its server has never watched a folder. */
-static void
-read_folder_file(struct recovered_folders *folders, struct blocking place)
-{
-    const struct reading reading = { .path = FOLDER_FILE, .shows_damage = true };
-    struct report report;
-    const enum outcome outcome =
-        blocking_read_file(place, reading, FOLDER_FILE_BYTES_MAX, &folders->origin_file, &report);
-
-    folders->is_origin_unread = !is_absent(outcome, &report) &&
-        !segment_has_right_checksum(bytes_view(&folders->origin_file));
-}
-
 static enum outcome
 unlock(struct recovery *self, const struct conf *present, struct blocking place)
 {
@@ -428,8 +415,6 @@ unlock(struct recovery *self, const struct conf *present, struct blocking place)
     self->draft.encrypts = is_encrypted || self->kit.encrypts; /* a backup can hide its guard */
     self->draft.retention = manifest_read_retention(place);
     self->draft.has_retention = true;
-    if (self->promotes)
-        read_folder_file(&self->folders, place);
     if (recovery_suspects_kit(self) && self->kit.settings) {
         self->suspect_text = memory_print("%s", self->kit.settings);
         kit_fini(&self->kit);

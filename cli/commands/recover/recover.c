@@ -290,7 +290,6 @@ recovery_fini(struct recovery *self)
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free(texts[i]);
-    bytes_free(&self->folders.origin_file);
     bytes_free(&self->folders.later_files);
     bytes_free(&self->folders.record);
     bytes_free(&self->folders.alarms);

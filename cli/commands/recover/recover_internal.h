@@ -73,8 +73,6 @@ struct earlier_attempt {
 
 /* What the recovery has learnt about the watched folders (actors/manifest/folder_record.h). */
 struct recovered_folders {
-    struct bytes origin_file; /* for the preview of a promotion; nothing has checked its MAC */
-    bool is_origin_unread;    /* that file is there, but damaged or unreadable */
     struct bytes record;
     struct bytes alarms, with_later_work; /* those that the server will raise; some of these */
     struct bytes later_files;             /* of those, if they are few: paths, each with a NUL */
@@ -271,7 +269,6 @@ void backup_owner_change(const struct recovery *); /* only root can */
 
 /* folders.c */
 void recovery_read_folders(struct recovery *, const struct conf *); /* before a server starts */
-void recovery_warn_of_alarms(const struct recovery *); /* before a promotion of the origin */
 void recovery_advise_folders(const struct recovery *, const struct conf *);
 
 /* recover.c */

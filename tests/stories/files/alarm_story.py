@@ -920,35 +920,16 @@ def test_longer_files_with_another_start_are_lost(site):
 
 
 @pytest.mark.slow
-def test_a_promotion_spares_the_last_versions_from_before_the_loss(site):
+def test_a_promoted_backup_undoes_the_loss_and_the_alarm_holds_its_versions(site):
     if AT_WORKERS:
         raise LeftOut("a worker's backup cannot be promoted")
-    picky = {**keeping(site, "picky"), "excludes": [extensions("jpg")]}
     make(site, {**NOTES, **OLD})
-    serve(site, keeping(site), picky, backup("plain", site.path("plain")), knarr=folder(site))
+    serve(site, keeping(site), knarr=folder(site))
     stays_ok(site)
     encrypt_in_place(site, OLD)
     words = printed(site)
-    site.knarr("backup", "add", "late", site.path("late"), "--keep-days", "30")
-    site.in_sync()
-    has(site.refused("promote", "b1", "--yes"), "'b1' would lose them", "knarr status", "knarr folder accept " + site.path("source"))
-    has(site.refused("promote", "plain"), "add --yes")
-    site.knarr("promote", "late", "--yes")
+    site.knarr("promote", "b1", "--yes")
     assert printed(site) == words
+    has(site.refused("backup", "prune", "primary", "--yes"), "alarm")
     undo(site, OLD, overwrites=True)
-    has(site.refused("promote", "b1", "--old-name", "other"), "add --yes")
-
-
-@pytest.mark.slow
-def test_a_promotion_goes_on_if_another_backup_has_the_versions_and_warns_after_a_loss(site):
-    if AT_WORKERS:
-        raise LeftOut("a worker's backup cannot be promoted")
-    make(site, OLD)
-    serve(site, keeping(site), keeping(site, "b2"), knarr=folder(site))
-    stays_ok(site)
-    encrypt_in_place(site, OLD)
-    printed(site)
-    has(site.refused("promote", "b1"), "add --yes")
-    site.stop()
-    shutil.rmtree(site.path("data"))
-    has(site.run("promote", "b1").stdout.decode(), "may be their last good copies", "knarr recover")
+    has(site.knarr("backup", "prune", "primary", "--yes"), "Removed")

@@ -48,6 +48,8 @@ def test_a_workers_directory_becomes_the_primary_and_the_worker_stops_the_old_se
     with worker(old):
         with worker(old, "us"):
             old.start()
+            old.write("gone", "an earlier version", "--wait")
+            old.knarr("rm", "gone")
             fill(old)
         with contextlib.closing(Region(old, "eu")) as region:
             before = inodes(old, "eu")
@@ -63,6 +65,8 @@ def test_a_workers_directory_becomes_the_primary_and_the_worker_stops_the_old_se
             region.start()
             assert inodes(old, "eu") == before
             serves_files(region)
+            region.knarr("restore", "gone")
+            assert region.knarr("cat", "gone") == "an earlier version"
             region.write("a", "from the region")
             assert "key_not_copied" not in region.knarr("status")
 
@@ -92,10 +96,10 @@ def test_the_other_backups_go_on_and_a_watched_folder_destroys_nothing(old):
 
 
 def test_without_yes_nothing_is_written(old):
-    with after_a_fire(old, backup("nas", old.path("nas"), keep_days=9)) as region:
+    with after_a_fire(old, backup("nas", old.path("nas"))) as region:
         before = everything(old.path("eu"))
         done = region.run(*region.command)
-        has(done.stdout.decode(), "'eu' at %s becomes the primary" % old.path("eu"), "'nas' reaches back 9 days")
+        has(done.stdout.decode(), "'eu' at %s becomes the primary" % old.path("eu"))
         has(done.stderr.decode(), "add --yes")
         assert (done.returncode, everything(old.path("eu"))) == (1, before)
         region.is_untouched()

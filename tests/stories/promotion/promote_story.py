@@ -1,11 +1,9 @@
 """A planned promotion: a backup becomes the primary beside a running server, and no file moves."""
 
 import os
-import re
 import shutil
 import signal
 import subprocess
-import time
 
 import pytest
 
@@ -63,23 +61,6 @@ def test_without_yes_the_command_only_says_what_would_change(site):
     has(done.stdout.decode(), "'new' at %s becomes the primary" % site.path("new"), "'former-primary'")
     has(done.stderr.decode(), "add --yes")
     assert (done.returncode, content_of(site.conf)) == (1, before)
-
-
-def test_the_preview_says_how_far_back_the_other_backups_reach(site):
-    """The other backup keeps versions for a year, but is new."""
-    site.configure([backup("new", site.path("new"), keep_days=7)])
-    site.start()
-    site.write("a", "old", "--wait")
-    site.in_sync()
-    changed = time.strftime("%F %T")
-    site.write("a", "new", "--wait")
-    has(site.knarr("promote", "new", code=1), "can no longer be restored", "No other backup has versions")
-    site.knarr("backup", "add", "usb", site.path("usb"), "--keep-days", "365")
-    site.in_sync()
-    reach = until(lambda: re.search(r"'usb' can restore files as far back as (.*)\.", site.knarr("promote", "new", code=1)), "usb has a point")
-    assert changed <= reach[1] <= time.strftime("%F %T"), (changed, reach[1])
-    has(site.knarr("promote", "new", "--yes"), "knarr backup prune primary")
-    assert "prune" not in site.knarr("promote", "usb", "--yes", "--old-name", "attic")
 
 
 def test_the_old_ov_conf_does_not_start(site):

@@ -276,41 +276,22 @@ def test_a_lost_catalog_keeps_the_alarm(site):
     ends_with(site, ALL)
 
 
-def test_a_promotion_keeps_the_alarm_and_another_backup_undoes_the_loss(site):
-    watch(site, disk(site, "a"), disk(site, "b"))
+@pytest.mark.parametrize("names", ["a", "ab"])
+def test_a_promotion_keeps_the_alarm_and_its_undo_works(site, names):
+    watch(site, *(disk(site, name) for name in names))
     attack(site)
     assert site.stop() == 0
-    shutil.rmtree(site.path("machine/data/viking"))
-    has(site.knarr("promote", "a", code=1), "alarms (1)", "only another backup can undo")
-    undo = restores(site.knarr("promote", "a", "--yes"))
+    shutil.rmtree(site.path("machine/data"))
+    said = site.knarr("promote", "a", "--yes")
+    has(said, "alarms (1)")
+    undo = restores(said)
     site.start()
     assert has_alarm(site)
     run_all(site, undo)
+    assert files(site) == ALL
+    health.poll(site, lambda: not has_alarm(site), "the end of the alarm")
+    site.knarr("backup", "add", "next", site.path("next"), "--yes")
     ends_with(site, ALL)
-
-
-def test_the_preview_of_a_promotion_on_a_new_machine_names_the_alarm(site):
-    watch(site)
-    attack(site)
-    key = copy_key(site)
-    burn(site)
-    has(site.knarr("promote", "--location", site.path("a"), "--key", key, code=1), URI + " had an alarm", "knarr recover")
-
-
-def test_the_preview_of_a_promotion_on_a_new_machine_names_a_record_that_it_cannot_read(site):
-    def warns():
-        said = site.knarr("promote", "--location", site.path("a"), "--key", key, code=1)
-        has(said, "becomes the primary")
-        return "cannot tell whether a watched folder had an alarm" in " ".join(said.split())
-
-    watch(site)
-    key = copy_key(site)
-    burn(site)
-    assert not warns()
-    replace(site.path("a", RECORD), "damage")
-    assert warns()
-    os.remove(site.path("a", RECORD))
-    assert not warns()
 
 
 @pytest.mark.parametrize("is_before", [True, False])
