@@ -77,7 +77,8 @@ static void
 print_change(struct changes *self, const struct earlier_entry *found, const char *change)
 {
     const char *backups = *found->backups ? found->backups : "no backup has the content";
-    const char *gap = found->has_gap ? "; the backups have missed the next change" : "";
+    const char *gap =
+        found->has_gap ? "; the backups have missed the next change, or no longer keep it" : "";
     char since[MOMENT_BYTES], size[TEXT_FIELD_BYTES] = "";
 
     moment_print(found->since_ns, since);
