@@ -558,7 +558,8 @@ def test_files_that_only_seem_encrypted_survive_a_loss_or_a_change_before_their_
     serves(site, files)
     if command == "promote b1 --yes":
         until(lambda: "primary_verified" in site.logged(), "the primary is verified")
-        site.knarr("backup", "prune", "primary", "--yes")
+        if "repeat the command" in site.knarr("backup", "prune", "primary", "--yes"):
+            site.knarr("backup", "prune", "primary", "--yes")
     has(site.knarr("key", "encrypt"), DONE)
     serves(site, files)
     site.knarr("verify", "--content")
