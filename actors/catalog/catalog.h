@@ -10,6 +10,7 @@
  *     file        path -> seq, size, hash, ...    a row or a tombstone for each path
  *     renamed     (target, seq) -> source         renames that a backup may still lack
  *     loss        (path, seq) -> a row, its end   what watched folders have lost; see losses.h
+ *     retained    (path, seq) -> a row, its end   versions that the primary keeps; see retained.h
  *     finding     (place, path) -> kind           faults that are not repaired yet; see findings.def
  *     scan        place -> path, time             the progress of the scheduled scan
  *     failed      (path, backup id) -> reason     the failed paths that each backup has reported
@@ -64,6 +65,7 @@ struct catalog_row {
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: not known yet */
     struct view attributes;           /* plain; valid until the next row is read */
+    bool is_first;                    /* the path had no row before; set by the catalog */
     bool is_append;                   /* the change has only added bytes */
     bool is_placeholder;              /* the primary has no more than that (base/placeholder.h) */
     bool is_uncertain; /* a change has failed, and may or may not have reached the primary */
@@ -317,6 +319,9 @@ uint64_t catalog_renamed_seq(const struct catalog *); /* of the newest rename; o
 bool catalog_former_path(struct catalog *, char path[PATH_BYTES_MAX + 1], uint64_t *seq);
 /* True if a change after `seq` has renamed the path or a parent. */
 bool catalog_was_moved(struct catalog *, const char *path, uint64_t seq);
+/* Every removal after this time still has its tombstone, or a later row. 0: unknown. */
+uint64_t catalog_forgotten_ns(struct catalog *);
+void catalog_note_forgotten_ns(struct catalog *, uint64_t at_ns);
 /* Drop the tombstones and renames up to a position, unless a failed path needs them. */
 void catalog_forget_passed(struct catalog *, uint64_t position);
 /*

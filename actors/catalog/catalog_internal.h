@@ -48,6 +48,10 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     "ifnull((SELECT seq FROM renamed WHERE position > ?2 ORDER BY seq)," \
     " (SELECT max(seq) FROM renamed))"
 
+#define REKEYED \
+    " SET content = content_key(hash), hash = rekey(hash), attributes = rekey(attributes)"
+#define RETAINED_FILES \
+    "SELECT * FROM retained INDEXED BY retained_files WHERE row_kind <> 1 ORDER BY id"
 #define OF_ORIGIN "SELECT packed FROM item WHERE origin = ?1"
 #define OF_VERSION "SELECT packed FROM item WHERE version <> 0 AND version = ?1"
 #define OF_CHAIN "SELECT packed FROM item WHERE chain <> 0 AND chain = ?1"
@@ -128,7 +132,7 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
         "SELECT position FROM" TOMBSTONES_BETWEEN " ORDER BY position LIMIT 1 OFFSET 255")         \
     STATEMENT(TOMBSTONES_DROP,                                                                     \
         "DELETE FROM" TOMBSTONES_BETWEEN " AND NOT is_uncertain"                                   \
-        " AND path NOT IN (SELECT path FROM failed) RETURNING position")                           \
+        " AND path NOT IN (SELECT path FROM failed) RETURNING position, changed_ns")               \
     STATEMENT(RENAME_PUT, "INSERT OR REPLACE INTO renamed VALUES (?1, ?2, ?3, ?4)")                \
     STATEMENT(RENAME_FIND,                                                                         \
         "SELECT seq, source FROM renamed WHERE target = ?1 AND seq < ?2 ORDER BY seq DESC")        \
@@ -232,9 +236,23 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(LOSS_WITH,                                                                           \
         "SELECT * FROM loss INDEXED BY loss_content"                                               \
         " WHERE NOT is_back AND content = ?3 AND kind = ?4 AND path > ?1 AND path < ?2")           \
-    STATEMENT(LOSS_REKEY,                                                                          \
-        "UPDATE OR ROLLBACK loss"                                                                  \
-        " SET content = content_key(hash), hash = rekey(hash), attributes = rekey(attributes)")    \
+    STATEMENT(LOSS_REKEY, "UPDATE OR ROLLBACK loss" REKEYED)                                       \
+    STATEMENT(RETAINED_PUT,                                                                        \
+        "INSERT OR REPLACE INTO retained"                                                          \
+        " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, NULL)")   \
+    STATEMENT(RETAINED_DELETE, "DELETE FROM retained WHERE name = ?1 RETURNING id")                \
+    STATEMENT(RETAINED_HAS, "SELECT 1 FROM retained WHERE name = ?1")                              \
+    STATEMENT(RETAINED_DATE, "UPDATE retained SET lost_ns = ?2 WHERE lost_seq = ?1")               \
+    STATEMENT(RETAINED_EXTEND, "UPDATE retained SET lost_ns = ?2 WHERE id = ?1")                   \
+    STATEMENT(RETAINED_AT, "SELECT * FROM retained WHERE path = ?1 ORDER BY seq")                  \
+    STATEMENT(RETAINED_BELOW,                                                                      \
+        "SELECT * FROM retained WHERE path > ?1 AND path < ?2 ORDER BY path")                      \
+    STATEMENT(RETAINED_WITH, "SELECT * FROM retained WHERE content = ?1")                          \
+    STATEMENT(RETAINED_BY, "SELECT * FROM retained WHERE lost_seq = ?1")                           \
+    STATEMENT(RETAINED_AFTER, "SELECT * FROM retained WHERE id > ?1 ORDER BY id")                  \
+    STATEMENT(RETAINED_OLDEST, RETAINED_FILES)                                                     \
+    STATEMENT(RETAINED_NEWEST, RETAINED_FILES " DESC")                                             \
+    STATEMENT(RETAINED_REKEY, "UPDATE OR ROLLBACK retained" REKEYED)                               \
     STATEMENT(FINDING_ALL, "SELECT kind, place FROM finding")                                      \
     STATEMENT(FINDING_PUT, "INSERT INTO finding VALUES (?1, ?2, ?3, ?4, ?5, ?6)")                  \
     STATEMENT(FINDING_GET, OF_PLACE " AND path = ?2")                                              \
@@ -373,6 +391,18 @@ void catalog_rekey(sqlite3_context *, int count, sqlite3_value **);
 
 /* losses.c: the SQL function content_key(), of a stored hash. Its user data is the catalog. */
 void catalog_content_key(sqlite3_context *, int count, sqlite3_value **);
+
+/* losses.c: the first columns of the tables `loss` and `retained`, which hold a path's former row. */
+enum { LOST_ROW_COLUMNS = 11 };
+struct lost_row_secrets {
+    struct attributes hash, attributes; /* stay bound until the statement ends */
+};
+void catalog_bind_lost_row(const struct catalog *, sqlite3_stmt *, const struct catalog_row *,
+    struct lost_row_secrets *);
+struct catalog_row catalog_read_lost_row(const struct catalog *, sqlite3_stmt *, const char *path,
+    struct attributes *);
+uint64_t catalog_key_of_content(const struct catalog *,
+    const uint8_t hash[static CONTENT_HASH_BYTES]);
 
 /* files.c: for the owner. Calls may nest. */
 void catalog_lock(struct catalog *);

@@ -91,6 +91,7 @@ catalog_digest(const struct catalog *self)
 #define HEAD "head" /* numbers in the catalog */
 #define COUNTER "counter"
 #define FORGOTTEN "forgotten"
+#define FORGOTTEN_NS "forgotten_ns"
 #define FILES "files"
 #define FILE_BYTES "file_bytes"
 #define DIGEST "digest"
@@ -195,6 +196,7 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .position = catalog_column_number(statement, 10),
         .is_append = catalog_column_number(statement, 11),
         .previous_seq = catalog_column_number(statement, 12),
+        .is_first = sqlite3_column_type(statement, 12) == SQLITE_NULL,
         .object = { catalog_column_number(statement, 13), catalog_column_number(statement, 14) },
         .is_placeholder = catalog_column_number(statement, 15),
     };
@@ -564,6 +566,7 @@ catalog_rows_clear(struct catalog *self, uint64_t cursor)
     sqlite3_stmt *statement;
 
     catalog_run_or_break(self, catalog_begin(self, FILE_CLEAR));
+    catalog_note_number(self, FORGOTTEN_NS, 0);
     statement = catalog_begin(self, FILE_UNHASH);
     catalog_bind_number(statement, 1, cursor);
     catalog_run_or_break(self, statement);
@@ -641,6 +644,7 @@ enum { SWEEP_BATCHES = 32 }; /* of 256 tombstones, in one catalog_forget_some() 
 struct sweep {
     uint64_t after, until; /* the positions that are left */
     uint64_t highest;      /* of a dropped tombstone; or 0 */
+    uint64_t latest_ns;    /* likewise */
 };
 
 static sqlite3_stmt *
@@ -666,8 +670,10 @@ sweep_batch(struct catalog *self, struct sweep *sweep)
 
     catalog_end_or_break(self, statement);
     statement = begin_between(self, TOMBSTONES_DROP, sweep->after, end);
-    while (!self->is_broken && catalog_step(statement))
+    while (!self->is_broken && catalog_step(statement)) {
         sweep->highest = MAX(sweep->highest, catalog_column_number(statement, 0));
+        sweep->latest_ns = MAX(sweep->latest_ns, catalog_column_number(statement, 1));
+    }
     catalog_end_or_break(self, statement);
     sweep->after = end;
 }
@@ -682,7 +688,21 @@ forget(struct catalog *self, uint64_t after, uint64_t until, size_t batches)
         sweep_batch(self, &sweep);
     catalog_run_or_break(self, begin_between(self, RENAMES_DROP, after, sweep.after));
     catalog_note_number(self, FORGOTTEN, MAX(catalog_forgotten(self), sweep.highest));
+    catalog_note_forgotten_ns(self, sweep.latest_ns);
     return sweep;
+}
+
+uint64_t
+catalog_forgotten_ns(struct catalog *self)
+{
+    return catalog_number(self, FORGOTTEN_NS);
+}
+
+void
+catalog_note_forgotten_ns(struct catalog *self, uint64_t at_ns)
+{
+    if (at_ns > catalog_forgotten_ns(self))
+        catalog_note_number(self, FORGOTTEN_NS, at_ns);
 }
 
 uint64_t

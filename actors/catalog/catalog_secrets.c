@@ -126,6 +126,7 @@ catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct 
     catalog_run_batches(self, BATCH_REKEY, &(struct catalog_tree){ .path = "/" });
     catalog_run_or_break(self, catalog_begin(self, SECRETS_REKEY));
     catalog_run_or_break(self, catalog_begin(self, LOSS_REKEY));
+    catalog_run_or_break(self, catalog_begin(self, RETAINED_REKEY));
     catalog_erase_remnants(self);
     outcome = catalog_set_number(self, KEY_ID, key_id, report);
     return outcome == DONE ? catalog_commit(self, report) : outcome;

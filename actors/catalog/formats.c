@@ -58,7 +58,19 @@ static constexpr char loss_table[] =
     " is_refilled, PRIMARY KEY (path, seq)) WITHOUT ROWID;"
     "CREATE INDEX loss_content ON loss (content, kind) WHERE NOT is_back;";
 
-static const char *const catalog_migrations[] = { first_catalog, placeholder_column, loss_table };
+/* Format 4 adds the versions of retained.h. */
+static constexpr char retained_table[] =
+    "CREATE TABLE retained (path BLOB, seq INTEGER, changed_ns, row_kind, size, mtime_ns, mode, "
+    "hash,"
+    " attributes, is_placeholder, content, is_first, lost_ns, lost_seq, head, name TEXT UNIQUE,"
+    " id INTEGER PRIMARY KEY AUTOINCREMENT);"
+    "CREATE INDEX retained_path ON retained (path, seq);"
+    "CREATE INDEX retained_files ON retained (id) WHERE row_kind <> 1;"
+    "CREATE INDEX retained_content ON retained (content);"
+    "CREATE INDEX retained_change ON retained (lost_seq);";
+
+static const char *const catalog_migrations[] = { first_catalog, placeholder_column, loss_table,
+    retained_table };
 
 const struct formats catalog_formats = { catalog_migrations,
     sizeof catalog_migrations / sizeof *catalog_migrations };

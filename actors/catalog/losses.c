@@ -25,8 +25,10 @@ enum {
     IS_REFILLED,
 };
 
-static uint64_t
-content_key(const struct catalog *self, const uint8_t hash[static CONTENT_HASH_BYTES])
+static_assert((int) LOST == (int) LOST_ROW_COLUMNS);
+
+uint64_t
+catalog_key_of_content(const struct catalog *self, const uint8_t hash[static CONTENT_HASH_BYTES])
 {
     uint64_t key = 0;
 
@@ -46,17 +48,13 @@ catalog_content_key(sqlite3_context *context, [[maybe_unused]] int count, sqlite
 
     catalog_decrypt(self, (struct view){ stored, (size_t) sqlite3_value_bytes(*values) }, &plain);
     content_hash_from(hash, attributes_view(&plain));
-    sqlite3_result_int64(context, (sqlite3_int64) content_key(self, hash));
+    sqlite3_result_int64(context, (sqlite3_int64) catalog_key_of_content(self, hash));
 }
 
 void
-catalog_loss_put(struct catalog *self, const struct catalog_loss *loss)
+catalog_bind_lost_row(const struct catalog *self, sqlite3_stmt *statement,
+    const struct catalog_row *row, struct lost_row_secrets *secrets)
 {
-    const struct catalog_row *row = &loss->row;
-    sqlite3_stmt *statement = catalog_begin(self, LOSS_PUT);
-    struct attributes hash;
-    struct attributes attributes;
-
     catalog_bind_path(statement, 1 + PATH, row->path);
     catalog_bind_number(statement, 1 + SEQ, row->seq);
     catalog_bind_number(statement, 1 + CHANGED, row->changed_ns);
@@ -64,10 +62,19 @@ catalog_loss_put(struct catalog *self, const struct catalog_loss *loss)
     catalog_bind_number(statement, 1 + SIZE, row->size);
     catalog_bind_number(statement, 1 + MTIME, row->mtime_ns);
     catalog_bind_number(statement, 1 + PERMISSIONS, row->mode);
-    catalog_bind_secret(self, statement, 1 + HASH, content_hash_view(row->hash), &hash);
-    catalog_bind_secret(self, statement, 1 + ATTRIBUTES, row->attributes, &attributes);
+    catalog_bind_secret(self, statement, 1 + HASH, content_hash_view(row->hash), &secrets->hash);
+    catalog_bind_secret(self, statement, 1 + ATTRIBUTES, row->attributes, &secrets->attributes);
     catalog_bind_number(statement, 1 + IS_PLACEHOLDER, row->is_placeholder);
-    catalog_bind_number(statement, 1 + CONTENT, content_key(self, row->hash));
+    catalog_bind_number(statement, 1 + CONTENT, catalog_key_of_content(self, row->hash));
+}
+
+void
+catalog_loss_put(struct catalog *self, const struct catalog_loss *loss)
+{
+    sqlite3_stmt *statement = catalog_begin(self, LOSS_PUT);
+    struct lost_row_secrets secrets;
+
+    catalog_bind_lost_row(self, statement, &loss->row, &secrets);
     catalog_bind_number(statement, 1 + LOST, loss->lost_ns);
     catalog_bind_number(statement, 1 + KIND, loss->kind);
     catalog_bind_number(statement, 1 + IS_YOUNG, loss->is_young);
@@ -104,22 +111,35 @@ catalog_losses_drop(struct catalog *self, const char *path, uint64_t before_ns)
     catalog_run_or_break(self, statement);
 }
 
+struct catalog_row
+catalog_read_lost_row(const struct catalog *self, sqlite3_stmt *statement, const char *path,
+    struct attributes *attributes)
+{
+    struct attributes hash;
+    struct catalog_row row = {
+        .path = path,
+        .seq = catalog_column_number(statement, SEQ),
+        .changed_ns = catalog_column_number(statement, CHANGED),
+        .kind = (enum change_kind) catalog_column_number(statement, ROW_KIND),
+        .size = catalog_column_number(statement, SIZE),
+        .mtime_ns = catalog_column_number(statement, MTIME),
+        .mode = (uint32_t) catalog_column_number(statement, PERMISSIONS),
+        .is_placeholder = catalog_column_number(statement, IS_PLACEHOLDER),
+    };
+
+    catalog_decrypt(self, catalog_column_bytes(statement, HASH), &hash);
+    content_hash_from(row.hash, attributes_view(&hash));
+    catalog_decrypt(self, catalog_column_bytes(statement, ATTRIBUTES), attributes);
+    row.attributes = attributes_view(attributes);
+    return row;
+}
+
 static struct catalog_loss
 read_loss(const struct catalog *self, sqlite3_stmt *statement, const char *path,
     struct attributes *attributes)
 {
-    struct attributes hash;
-    struct catalog_loss loss = {
-        .row = {
-            .path = path,
-            .seq = catalog_column_number(statement, SEQ),
-            .changed_ns = catalog_column_number(statement, CHANGED),
-            .kind = (enum change_kind) catalog_column_number(statement, ROW_KIND),
-            .size = catalog_column_number(statement, SIZE),
-            .mtime_ns = catalog_column_number(statement, MTIME),
-            .mode = (uint32_t) catalog_column_number(statement, PERMISSIONS),
-            .is_placeholder = catalog_column_number(statement, IS_PLACEHOLDER),
-        },
+    return (struct catalog_loss){
+        .row = catalog_read_lost_row(self, statement, path, attributes),
         .lost_ns = catalog_column_number(statement, LOST),
         .kind = (enum loss_kind) catalog_column_number(statement, KIND),
         .is_young = catalog_column_number(statement, IS_YOUNG),
@@ -127,12 +147,6 @@ read_loss(const struct catalog *self, sqlite3_stmt *statement, const char *path,
         .undo_ns = catalog_column_number(statement, UNDO),
         .is_refilled = catalog_column_number(statement, IS_REFILLED),
     };
-
-    catalog_decrypt(self, catalog_column_bytes(statement, HASH), &hash);
-    content_hash_from(loss.row.hash, attributes_view(&hash));
-    catalog_decrypt(self, catalog_column_bytes(statement, ATTRIBUTES), attributes);
-    loss.row.attributes = attributes_view(attributes);
-    return loss;
 }
 
 bool
@@ -190,7 +204,7 @@ catalog_losses_with(struct catalog *self, const char *path,
     struct catalog_range range;
 
     catalog_bind_below(statement, 1, &range, path, "");
-    catalog_bind_number(statement, 3, content_key(self, hash));
+    catalog_bind_number(statement, 3, catalog_key_of_content(self, hash));
     catalog_bind_number(statement, 4, kind);
     visit(self, statement, each, context);
 }

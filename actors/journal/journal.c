@@ -13,6 +13,7 @@
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/polls.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/primary/primary.h"
@@ -42,6 +43,7 @@ own_work(struct journal *self)
 
     due = earlier(due, space_work(self));
     due = earlier(due, stagings_work(self));
+    due = earlier(due, retained_work(self));
     due = earlier(due, config_apply_work(self));
     due = earlier(due, inspection_work(self));
     due = earlier(due, polls_answer(self));
@@ -140,6 +142,7 @@ journal_close(void *arg)
     node_close(self);
     stagings_cancel(self);
     assemblies_cancel(self);
+    retained_cancel(self);
     primary_close(self);
 
     replay_close(self);
@@ -150,6 +153,7 @@ journal_close(void *arg)
     changes_close(self);
     config_apply_close(self);
     redirects_close(self);
+    retained_close(self);
     feeds_close(self);
     inspection_close(self);
     findings_close(self);
@@ -180,6 +184,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     findings_open(self);
     inspection_open(self);
     feeds_open(self);
+    retained_open(self);
     redirects_open(self);
     changes_open(self);
     scans_open(self);

@@ -19,6 +19,7 @@
 #define PLACE_GUARD "/backend_meta.json"
 #define PLACE_PROBE "/" INTERNAL_PREFIX "-doctor" /* begins the names of test files */
 #define REDIRECTED_DIRECTORY "/" INTERNAL_PREFIX "-kept"
+#define RETAINED_DIRECTORY "/" INTERNAL_PREFIX "-retained" /* see actors/journal/feed/retained.h */
 #define PLACE_SEQ PLACE_MARKER "-seq"
 /* The name of a number in the catalog: PLACE_SEQ has at least that seq. */
 #define PRIMARY_SEQ "primary_seq"

@@ -93,6 +93,8 @@ static const struct {
     { "checkpoints", "knarr_checkpoint_seconds", "_count", "histogram", 1, NULL, NULL },
     { "journal_bytes", "knarr_journal_bytes", "", "gauge", 1, NULL,
         "Size of the journal's files." },
+    { "retained_bytes", "knarr_retained_bytes", "", "gauge", 1, NULL,
+        "Size of the versions that only the primary keeps." },
     { "journal_seq", "knarr_journal_seq", "", "gauge", 1, NULL, "Number of the newest change." },
 };
 

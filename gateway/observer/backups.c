@@ -172,7 +172,7 @@ admin_json(const struct conf *conf, const struct monitor_view *view)
             json_object_set_new(addresses, view->backups[i]->status.backup,
                 text_json(view->backups[i]->status.address));
     for (size_t i = 0; i < view->counters.count; i++)
-        if (is_among(view->counters.at[i].name, "files file_bytes"))
+        if (is_among(view->counters.at[i].name, "files file_bytes retained_bytes"))
             json_object_set_new(json, view->counters.at[i].name,
                 json_integer((json_int_t) view->counters.at[i].value));
     return json;

@@ -78,7 +78,7 @@ export async function share({ uri }) {
 
 /* ---- versions --------------------------------------------------------------------------------- */
 
-/* A promoted primary may have versions, too, which only a listing shows. */
+/* The primary may have versions, too, which only a listing shows. */
 export const hasVersions = async () => versionedBackups().length > 0
     || fetchResult("GET", "api/v1/fs/versions", { uri: first }).then((answer) => answer.has_versions, () => false);
 

@@ -129,6 +129,7 @@ function facts({ admin, primary: space, primary_scanned_s }) {
 
     return [
         ...admin?.files === undefined ? [] : [fact("Files", numberFormat.format(admin.files)), fact("Size", bytes(admin.file_bytes))],
+        ...admin?.retained_bytes > 0 ? [fact("Retained versions", bytes(admin.retained_bytes))] : [],
         ...space ? [fact("Free space", bytes(space.free_bytes), meter(space))] : [],
         fact("Last full scan", ago(primary_scanned_s)),
     ];

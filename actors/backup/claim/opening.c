@@ -163,6 +163,21 @@ remove_former_index(struct backup *self, struct fiber *fiber)
             log_quote(report.text));
 }
 
+/* Remove the versions that the place retained as a primary. No catalog names them any more. */
+static void
+remove_retained(struct backup *self, struct fiber *fiber)
+{
+    const struct blocking place = backup_place(self, fiber);
+    struct report ignored;
+
+    if ((place.kind->traits & HAS_NO_NETWORK) && self->claim->marker.demoted_seq > 0)
+        blocking_change(place,
+            &(struct change){ .kind = REMOVE_TREE,
+                .path = RETAINED_DIRECTORY,
+                .seq = ++self->number },
+            NULL, &ignored);
+}
+
 enum outcome
 claim_open(struct backup *self, struct fiber *fiber, struct report *report)
 {
@@ -177,7 +192,9 @@ claim_open(struct backup *self, struct fiber *fiber, struct report *report)
     if (outcome == DONE)
         outcome =
             manifest_renew_head(&self->manifest, backup_place(self, fiber), ++self->number, report);
-    if (outcome == DONE)
+    if (outcome == DONE) {
         remove_former_index(self, fiber);
+        remove_retained(self, fiber);
+    }
     return outcome;
 }

@@ -7,6 +7,7 @@
 
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
@@ -141,6 +142,7 @@ op_apply(struct journal *self, struct step *step)
     enum outcome outcome;
 
     pins_keep(self, step);
+    retained_keep(self, step);
     if (op->content_id != 0)
         return op->kind == CHMOD ? DONE : apply_to_released(self, step, op);
     outcome = changes_only_metadata(self, op) ? DONE : apply_to_stored(self, step, op);

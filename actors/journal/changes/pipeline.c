@@ -14,6 +14,7 @@
 #include "actors/journal/core/upward.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
@@ -153,6 +154,8 @@ lacks_space(struct journal *self, const struct op *op)
 {
     const uint64_t row_bytes = op_renames_directory(op) ? catalog_size_bytes(self->catalog) : 0;
 
+    if (!self->changes->group || row_bytes > 0)
+        retained_make_room(self, row_bytes);
     if (!self->changes->group)
         self->changes->lacks_space = journal_has_less_space(self, RESERVED_BYTES);
     if (row_bytes > RESERVED_BYTES)
@@ -321,6 +324,7 @@ primary_done(struct journal *self, struct op *op)
     rows_note(self, op);
     redirected_note(self, op);
     catalog_change_end(self->catalog);
+    retained_date(self, op);
     macs_note_change(self, op->seq, digest);
     held_until_ms = assemblies_note(self, op);
     if (self->standby)
@@ -337,6 +341,7 @@ static void
 primary_refused(struct journal *self, struct op *op, const struct step *step)
 {
     primary_note_failure(self, op->to ? op->to : op->path, &step->report);
+    retained_note_refused(self, op);
     rows_note_refused(self, op);
     stray_file_note_refused(self, op->to ? op->to : op->path);
     op->outcome = step->outcome;

@@ -14,6 +14,7 @@
 
 #include "actors/journal/changes/changes_internal.h"
 
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
@@ -175,6 +176,7 @@ on_recall_request(void *arg, struct envelope *envelope)
     struct waiting_recall *recall;
 
     free(path);
+    retained_make_room(self, is_released ? file.size : 0);
     if (!is_released || !space_is_short(self, file.size)) {
         on_recall(self, envelope);
         return;

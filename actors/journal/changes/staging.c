@@ -20,6 +20,7 @@
 #include "actors/journal/changes/assemblies.h"
 #include "actors/journal/changes/stage_copies.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
@@ -120,9 +121,23 @@ make_space(struct journal *journal, uint64_t bytes)
             (struct sweep_facts){ .is_place_full = true });
 }
 
+/* Let the retained versions give way to these bytes, and to those that other stages will write. */
+static void
+displace_retained(const struct staging *self, uint64_t bytes)
+{
+    if (retained_is_empty(self->journal))
+        return;
+    retained_make_room(self->journal, bytes); /* even if the others can never fit */
+    for (const struct staging *other = self->journal->changes->stagings; other;
+         other = other->hh.next)
+        bytes += other != self ? bytes_to_come(other) : 0;
+    retained_make_room(self->journal, bytes);
+}
+
 static enum outcome
 await_space(struct staging *self, uint64_t bytes, struct report *report)
 {
+    displace_retained(self, bytes);
     make_space(self->journal, bytes);
     self->wanted_bytes = self->journal->conf->redirects ? bytes : 0;
     self->space_wait = space_wait_begin(self->journal);
@@ -455,6 +470,7 @@ write_placeholder(struct staging *self, struct report *report)
 static enum outcome
 write_served(struct staging *self, struct report *report)
 {
+    displace_retained(self, bytes_to_come(self));
     const struct space space = primary_space(self->journal);
     const uint64_t reserve_bytes = space.total_bytes / 100 * FOLDER_FREE_PERCENT;
 

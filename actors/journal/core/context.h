@@ -74,6 +74,7 @@ struct journal {
     struct inspection *inspection;
     struct primary *primary;
     struct feeds *feeds;
+    struct retained *retained;
     struct leader *leader; /* NULL unless this server leads a cluster */
     struct redirects *redirects;
     struct config_apply *config_apply;

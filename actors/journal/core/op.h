@@ -48,6 +48,7 @@ struct op {
     bool is_encrypted;                /* the body */
     bool is_tail;                     /* the stage has only the new bytes of an append */
     bool has_grown, is_placeholder;   /* as in COMMIT */
+    bool has_retained;                /* it has ended a version that the primary retains */
     bool lacks_source; /* a standby renames a file that only its leader has recalled */
     struct body body;  /* of a RELEASE: the holders */
     char *attributes;  /* as in COMMIT; or NULL */

@@ -19,6 +19,7 @@
  *     reads.c      backups that may answer a read
  *     pins.c       old content that a backup needs for its next recovery point
  *     lost_rows.c  the versions that only the primary remembers, for questions about the past
+ *     retained.h   the content that the primary keeps while no backup takes changes
  *     limits.c     the pause and the rate
  *     macs.c       the MACs of recovery points
  *     kits.c       KIT: the settings and keys for a recovery
@@ -179,7 +180,7 @@ void feed_note_bad_copy(struct journal *, unsigned backup, const char *path, enu
 
 /* lost_rows.c */
 void lost_rows_pack(struct journal *, const struct message_list_past *, struct bytes *body);
-void on_past_read(void *, struct envelope *); /* passes it on, with the LOST_ROW that it names */
+void on_past_read(void *, struct envelope *); /* answers it, or passes it on with its LOST_ROW */
 
 /* pins.c */
 /* Return the time until which the backup's recovery point was the state of the primary; or 0. */

@@ -6,6 +6,7 @@
 
 #include "actors/journal/changes/changes.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans.h"
@@ -300,6 +301,7 @@ on_measure_journal(void *arg, struct envelope *envelope)
     pack_counter(&p, "replay_ns", "", self->health->replay_ns);
     pack_counter(&p, "files", "", catalog_totals(self->catalog).files);
     pack_counter(&p, "file_bytes", "", catalog_totals(self->catalog).bytes);
+    pack_counter(&p, "retained_bytes", "", retained_bytes(self));
     pack_counter(&p, "journal_bytes", "", wal_disk_bytes(self->wal));
     pack_counter(&p, "journal_seq", "", self->next_seq - 1);
     for (unsigned b = 0; b < self->backup_count; b++) {

@@ -8,6 +8,7 @@
 #include "actors/journal/health/health_internal.h"
 
 #include "actors/journal/changes/changes.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/rows/uploads.h"
 #include "base/disk.h"
@@ -62,7 +63,9 @@ is_log_full(const struct journal *self)
 static void
 add_uploads(struct journal *self, struct health_facts *facts)
 {
-    const struct space space = primary_space(self);
+    struct space space = primary_space(self);
+
+    space.free_bytes += retained_bytes(self); /* they give way */
     const bool has_room = space.free_bytes >= space.total_bytes / NEARLY_FULL_DIVISOR ||
         space.free_bytes >> 30 >= PART_GIB_MAX;
 

@@ -38,6 +38,7 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
@@ -130,6 +131,7 @@ reset_work(struct journal *self)
     config_apply_close(self);
     self->config_apply = memory_new(sizeof *self->config_apply);
     self->config_apply->is_clean = !form_may_be_outdated(self->conf);
+    retained_outdate(self);
 }
 
 /*
@@ -742,6 +744,13 @@ awaits_backups(struct journal *self)
     return false;
 }
 
+/* A file that is retained after a clean pass has its encryption already. The others get it now. */
+static bool
+renews_retained(struct journal *self)
+{
+    return (form_may_be_outdated(self->conf) || self->conf->allows_plain) && retained_renew(self);
+}
+
 uint64_t
 config_apply_work(struct journal *self)
 {
@@ -754,6 +763,8 @@ config_apply_work(struct journal *self)
         return UINT64_MAX; /* the request must be durable first */
     if (renew_rows(self))
         return clock_ms();
+    if (work->has_read_all_pages && work->is_clean && renews_retained(self))
+        return clock_ms() + BACKOFF_MIN_MS;
     if (work->has_read_all_pages && work->is_clean && awaits_backups(self))
         return UINT64_MAX;
     if (work->has_read_all_pages && self->is_checkpointing)

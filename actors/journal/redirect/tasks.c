@@ -4,6 +4,7 @@
 #include "actors/journal/redirect/redirect_internal.h"
 
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/retained.h"
 #include "base/clock.h"
 #include "base/memory.h"
 
@@ -106,7 +107,11 @@ struct offload_task *
 offload_task_start(struct journal *self, enum offload_task_kind kind, struct step step)
 {
     struct offload_task *task = offload_task_new(self, kind, primary_number(self), step.path);
+    struct catalog_row row;
 
+    if ((step.run == step_repair || step.run == step_rewrite) &&
+        catalog_row_get(self->catalog, step.path, &row) && !row.is_placeholder)
+        retained_make_room(self, row.size);
     task->content_id = step.content_id;
     step.number = task->number;
     step.ended = on_step_ended;

@@ -37,6 +37,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/core/terms.h"
 #include "actors/journal/feed/feed.h"
+#include "actors/journal/feed/retained.h"
 #include "actors/journal/health/health.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
@@ -219,6 +220,7 @@ note_all_again(struct journal *self, struct report *report)
             has_refusals |=
                 !op->leader_row.is_from_leader; /* a standby's rows have the leader's seqs */
         } else if (!rows_have(self, op)) {
+            retained_note_again(self, op);
             rows_note(self, op);
             redirected_note(self, op);
         }
@@ -433,6 +435,7 @@ end_replay(struct journal *self, struct step *step)
     if (self->is_broken)
         return;
     outcome = rebuild_rows(self, &report);
+    retained_reconcile(self);
     macs_follow_settings(self);
     node_replayed(self);
     for (unsigned b = 0; b < self->backup_count && outcome == DONE; b++)

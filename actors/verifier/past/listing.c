@@ -213,6 +213,7 @@ add_backups(struct past_listing *self)
             &self->body);
         self->count++;
     }
+    self->count += lost_rows_append_primary(&self->lost, &self->query, &self->body);
 }
 
 /*
@@ -312,6 +313,13 @@ add_plain_change(void *context, const struct past_change *change)
     return add_entry(self, (struct message_past_entry){}, row, change->backups);
 }
 
+/* The primary's own rows come on a page after those of the backups. */
+static bool
+is_only_on_primary(const struct past_listing *self, const struct past_change *change)
+{
+    return (size_t) __builtin_ctzll(change->backups) == self->histories->count;
+}
+
 static bool
 add_change(void *context, const struct past_change *change)
 {
@@ -326,6 +334,8 @@ add_change(void *context, const struct past_change *change)
             bytes_add_text(&names, names.length > 0 ? ", " : "");
             bytes_add_text(&names, self->histories->backups[i].conf->name);
         }
+    if (lost ? lost->is_on_primary : is_only_on_primary(self, change))
+        bytes_add_text(&names, names.length > 0 ? ", primary" : "primary");
     /* The disks come first, so if one of them has the change, this is its row. */
     has_room = add_entry(self,
         (struct message_past_entry){ .has_gap = change->has_gap, .backups = bytes_view(&names) },

@@ -36,10 +36,12 @@ lost_rows_init(struct lost_rows *self, struct view messages, bool are_versions)
 
         if (message.tag == LOST_END)
             self->end = view_dup(message.lost_end.path);
+        if (message.tag == RETAINING && are_versions)
+            self->retaining = message.retaining;
         if (message.tag != LOST_ROW)
             continue;
         struct lost_row lost = { row_of(m, are_versions && m->is_version),
-            .is_awaited = m->is_awaited };
+            .is_awaited = m->is_awaited, .is_on_primary = m->is_on_primary };
 
         if (view_equal(last.path, m->path) && last.lost_ns == m->changed_ns)
             row_follow(&lost.row, last.seq, 0);
@@ -55,6 +57,21 @@ lost_rows_fini(struct lost_rows *self)
 {
     free(self->at);
     free(self->end);
+}
+
+bool
+lost_rows_append_primary(const struct lost_rows *self, const struct history_query *query,
+    struct bytes *body)
+{
+    if (self->retaining.keep_days == 0)
+        return false;
+    message_append(&(struct message){ .tag = PAST_BACKUP,
+                       .past_backup = { .name = view_of("primary"),
+                           .keep_days = self->retaining.keep_days,
+                           .point_ns = self->retaining.covers ? query->at_ns : 0,
+                           .covers = self->retaining.covers } },
+        body);
+    return true;
 }
 
 /* Return the index of the first row with this path, or with a later one. */
@@ -176,6 +193,7 @@ lost_rows_locate(struct lost_rows *self, struct histories *histories, struct fib
     }
     for (struct lost_row *lost = self->at; lost != self->at + self->count; lost++)
         if (lost->row.kind == PUT && lost->row.hash.length > 0 && lost->holders == 0 &&
+            (!lost->is_on_primary || query->rows == ROWS_ALL) &&
             (!end || view_compare(lost->row.path, view_of(end)) <= 0))
             rows[count++] = lost;
     return pool_for_each(host_pool(histories->host), fiber, count, SEARCHES_MAX, find_holders,
@@ -185,7 +203,7 @@ lost_rows_locate(struct lost_rows *self, struct histories *histories, struct fib
 static bool
 is_available(const struct lost_row *lost)
 {
-    return lost->row.kind == MKDIR || lost->holders != 0;
+    return lost->row.kind == MKDIR || lost->holders != 0 || lost->is_on_primary;
 }
 
 /* Let the merged page end where the lost rows end. */
@@ -247,7 +265,11 @@ corrected(struct past_version version, const struct lost_row *lost, enum history
 static bool
 visit_corrected(struct overlay *self, const char *path, struct past_version version)
 {
-    version = corrected(version, take_path(self, view_of(path)), self->query->rows);
+    const struct lost_row *lost = take_path(self, view_of(path));
+
+    if (!lost && self->lost->retaining.covers)
+        version = (struct past_version){};
+    version = corrected(version, lost, self->query->rows);
     self->is_full = (version.row || version.has_gap) && !self->visit(self->context, path, &version);
     if (!self->is_full)
         snprintf(self->visited, sizeof self->visited, "%s", path);
@@ -304,7 +326,7 @@ pack_changes(const struct lost_rows *self, struct bytes *rows)
         while (has_path(self, end, self->at[first].row.path))
             end++;
         for (size_t i = end; i-- > first;)
-            if (row_is_live(&self->at[i].row) && !self->at[i].is_known)
+            if (self->at[i].row.kind != (uint64_t) NO_ROW && !self->at[i].is_known)
                 item_pack(&(struct item){ .row = self->at[i].row }, rows);
     }
 }

@@ -13,6 +13,9 @@
  *     one time         if a backup has its content. Otherwise it has the backups' answer, with a gap
  *     the last rows    if a backup has its content, and no backup has a later row
  *
+ * The primary may have a row's content itself (actors/journal/feed/retained.h), which then counts like
+ * a backup's. If its rows cover the time, a path without one did not exist, whatever a backup says.
+ *
  * If a backup knows the change, its row and its date count (P2 in actors/past/past.h). A listing of
  * one backup, or of a recovery point, takes only `is_awaited` from here.
  */
@@ -20,7 +23,7 @@
 
 struct lost_row {
     struct message_item row; /* with the plain hash; NO_ROW: it only tells `is_awaited` */
-    bool is_awaited;
+    bool is_awaited, is_on_primary;
     bool is_known;    /* a backup has this change */
     uint64_t holders; /* a bit for each backup in `histories` that we have found the content on */
 };
@@ -29,7 +32,8 @@ struct lost_row {
 struct lost_rows {
     struct lost_row *at; /* by path, and then the oldest first */
     size_t count;
-    char *end; /* as in a history_page */
+    char *end;                          /* as in a history_page */
+    struct message_retaining retaining; /* or zeros */
 };
 
 /* Read the LOST_ROWs among these messages. */
@@ -43,6 +47,10 @@ void lost_rows_fini(struct lost_rows *);
  */
 bool lost_rows_locate(struct lost_rows *, struct histories *, struct fiber *,
     const struct history_page *, const struct history_query *, struct report *failures);
+
+/* Append a PAST_BACKUP for the primary, and return true, if it retains versions. */
+bool lost_rows_append_primary(const struct lost_rows *, const struct history_query *,
+    struct bytes *);
 
 bool lost_rows_await(const struct lost_rows *, struct view path);
 /* Return the lost row of this change, or nullptr. */

@@ -1,6 +1,8 @@
 #include "cli/commands/folder/space.h"
 
 #include "actors/policy/rules.h"
+#include "backends/place/place.h"
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/placeholder.h"
@@ -9,9 +11,12 @@
 #include "conf/places.h"
 #include "transport/folder.h"
 
+#include <dirent.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 
 void
 space_add_file(struct space_need *need, const struct conf *conf, const char *path, uint64_t size,
@@ -47,6 +52,25 @@ space_still_needed(struct space_need need, struct knarr *server, const char *uri
     return need;
 }
 
+/* Count the primary's retained versions as free space, because they give way to any write. */
+static void
+add_retained(const char *place, struct statvfs *space)
+{
+    AUTO_FREE char *path = memory_print("%s" RETAINED_DIRECTORY, place);
+    DIR *directory = opendir(path);
+    uint64_t bytes = 0;
+    struct stat found;
+
+    if (!directory)
+        return;
+    for (const struct dirent *entry = readdir(directory); entry; entry = readdir(directory))
+        if (fstatat(dirfd(directory), entry->d_name, &found, AT_SYMLINK_NOFOLLOW) == 0 &&
+            S_ISREG(found.st_mode))
+            bytes += (uint64_t) found.st_blocks * S_BLKSIZE;
+    closedir(directory);
+    space->f_bavail += space->f_frsize > 0 ? bytes / space->f_frsize : 0;
+}
+
 /* Before the first start, the primary is missing, so take the disk on which the server will make it. */
 static bool
 find_space(const struct conf *conf, struct statvfs *space)
@@ -61,6 +85,8 @@ find_space(const struct conf *conf, struct statvfs *space)
     while (!places_exists(state) && !places_exists(place) && strrchr(place, '/') > place)
         *strrchr(place, '/') = '\0';
     is_found = statvfs(place, space) == 0;
+    if (is_found)
+        add_retained(place, space);
     free(place);
     free(state);
     return is_found;

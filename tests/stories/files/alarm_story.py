@@ -32,11 +32,11 @@ def at(site, minutes_ago):
     clocks.set_clock(site, "-%dm" % minutes_ago if minutes_ago else "+0")
 
 
-def morning(site):
+def morning(site, **more):
     if AT_WORKERS or not clocks.LIBRARIES:
         raise LeftOut("needs libfaketime, and a backup in the server")
     make(site, {**NOTES, **OLD})
-    site.configure([keeping(site)], knarr=folder(site))
+    site.configure([keeping(site)], knarr=folder(site, **more))
     clocks.start(site, "-600m")
     site.in_sync()
     await_ok(site)
@@ -270,7 +270,7 @@ def test_no_share_of_lost_files_is_excused(site):
 
 def test_files_that_no_backup_has_do_not_hide_the_others(site):
     photos = numbered("import", 100)
-    morning(site)
+    morning(site, copy=False)
     at(site, 300)
     site.knarr("backup", "pause", "b1")
     make(site, photos)

@@ -137,7 +137,7 @@ def test_a_directory_that_was_renamed_unseen_comes_back_under_its_new_name(site,
     for name, content in IN_ROME.items():
         done = site.run("cat", URI + "/Rome/" + name, "--at", at)
         assert (done.returncode, done.stdout, done.stderr) == (0, content, b""), (name, done.stderr)
-        same([(v["size"], v["backup"]) for v in versions(site, URI + "/Rome/" + name)][1:], [(len(content), "b1")])
+        same([(v["size"], v["backup"]) for v in versions(site, URI + "/Rome/" + name)][1:], [(len(content), "b1, primary" if has_copy else "b1")])
         for guess, is_right in (content, 1), (b"other", 0):
             [entry] = past(site, TOP + "/Rome/" + name, at_ns, hash=hashlib.sha256(guess).digest())
             same((entry[HAS_HASH], entry[HAS_GAP]), (is_right, 0), name)
@@ -151,7 +151,7 @@ def test_a_directory_that_was_renamed_unseen_comes_back_under_its_new_name(site,
 
 def test_a_listing_names_a_backup_that_fails_while_it_is_asked_for_content(site):
     make(site, PHOTOS)
-    configure(site, {**FAR, "name": "b1"}, on=False, knarr=folder(site))
+    configure(site, {**FAR, "name": "b1"}, on=False, knarr=folder(site, copy=False))
     site.start()
     worker = Worker(site, backup=keeping(site))
     site.in_sync()
@@ -211,7 +211,7 @@ def test_a_copy_with_another_time_is_found_at_any_size(site, encrypts):
 
 
 def test_a_lost_row_without_content_leaves_the_older_version_with_a_gap(site):
-    begin(site)
+    begin(site, copy=False)
     site.knarr("backup", "pause", "b1")
     with open(site.path("source/2023/a.jpg"), "ab") as file:
         file.write(b"an addition that no backup gets")

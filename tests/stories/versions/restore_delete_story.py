@@ -102,7 +102,7 @@ def test_a_later_file_that_no_backup_has_is_set_aside(site):
 
 
 def test_nothing_is_taken_away_for_a_time_that_no_backup_reaches(site):
-    watching(site, {"a": b"a"})
+    watching(site, {"a": b"a"}, copy=False)
     site.knarr("backup", "pause", "b1")
     make(site, {"b": b"1"})
     until(lambda: site.run("cat", source(site, "b")).stdout == b"1", "the primary has the file")

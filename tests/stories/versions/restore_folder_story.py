@@ -165,7 +165,7 @@ def test_the_whole_folder_comes_back_however_far_the_watcher_has_got(site):
 
 @pytest.mark.slow
 def test_a_backup_that_has_not_heard_of_the_removal_gives_what_it_has_and_says_so(site):
-    watching(site, {"d/a": b"old", "e/b": b"b", "stays": b"s"})
+    watching(site, {"d/a": b"old", "e/b": b"b", "stays": b"s"}, copy=False)
     site.knarr("backup", "pause", "b1")
     make(site, {"d/a": b"newer"})
     on_primary(site, "d/a", b"newer")

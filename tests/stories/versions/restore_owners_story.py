@@ -190,7 +190,7 @@ def test_a_directory_whose_version_is_missing_stays_closed(site):
             os.chmod(source(site, name), mode)
             until(lambda: "mode      %04o" % mode in site.knarr("stat", source(site, name)), "the primary has the mode")
 
-    watching(site, {"diary/old": b"old", "other/file": b"x"})
+    watching(site, {"diary/old": b"old", "other/file": b"x"}, copy=False)
     site.knarr("backup", "pause", "b1")
     close_both(0o700)
     at = ["--at", now()]
