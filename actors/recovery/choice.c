@@ -35,19 +35,6 @@ complete_hash(const struct choice *self, struct message_item *row)
             row_take_content(row, &other->row);
 }
 
-/*
- * Equal hashes are not the only proof: two rows of one write have different hashes if one dates
- * from before the encryption or a new key.
- */
-static bool
-has_same_content(const struct message_item *a, const struct message_item *b)
-{
-    const bool is_same_write =
-        a->seq > 0 && a->seq == b->seq && a->size == b->size && a->mtime_ns == b->mtime_ns;
-
-    return is_same_write || view_equal(a->hash, b->hash);
-}
-
 /* Return the best row that has the attributes of an excluded one, or NULL. */
 static const struct message_item *
 find_included(const struct choice *self, const struct message_item *row)
@@ -55,7 +42,7 @@ find_included(const struct choice *self, const struct message_item *row)
     for (const struct candidate *other = self->all; other < self->end; other++) {
         const bool is_same = row->kind == MKDIR
             ? other->row.kind == MKDIR && other->row.seq == row->seq
-            : row->hash.length > 0 && has_same_content(&other->row, row);
+            : row->hash.length > 0 && recovery_has_same_content(&other->row, row);
 
         if (is_same && !other->row.excluded)
             return &other->row;
@@ -494,6 +481,7 @@ choice_make(struct fiber *fiber, void *owner, void *path, struct report *report)
         taken = choose(&self);
     else if (run_writes(run))
         destination_remove_row(run, path);
+    databases_review_logs(&self.attempt, self.all, count, taken);
     if (run_seeks_newest(run) && (taken || !self.lacking)) /* else we have tried every version */
         keep_passed_over(&self, self.all, taken);
     /*

@@ -106,6 +106,54 @@ recovery_takes_hash(const struct message_item *row, const struct candidate *othe
     return other->source == SOURCE_PRIMARY && is_seq_unique; /* the catalog outranks a manifest */
 }
 
+/*
+ * Equal hashes are not the only proof: two rows of one write have different hashes if one dates
+ * from before the encryption or a new key.
+ */
+bool
+recovery_has_same_content(const struct message_item *a, const struct message_item *b)
+{
+    const bool is_same_write =
+        a->seq > 0 && a->seq == b->seq && a->size == b->size && a->mtime_ns == b->mtime_ns;
+
+    return is_same_write || view_equal(a->hash, b->hash);
+}
+
+/* Return the newest file of a rank, or of any with RANK_NONE, up to a seq; or NULL. */
+static const struct candidate *
+find_version(const struct log_facts *facts, enum rank rank, uint64_t last_seq)
+{
+    for (const struct candidate *at = facts->versions; at < facts->versions + facts->count; at++)
+        if (at->row.kind == PUT && at->row.seq <= last_seq &&
+            (rank == RANK_NONE || at->rank == rank))
+            return at;
+    return nullptr;
+}
+
+/*
+ * A log fits the content that its database had when the log was written. A backup that knows a log also
+ * knows that version of the database or a later one, but it may have dropped the versions in between.
+ */
+bool
+recovery_log_fits(const struct log_facts *facts)
+{
+    const struct candidate *log = facts->log, *taken = facts->taken;
+    const struct candidate *newest = find_version(facts, RANK_NONE, UINT64_MAX);
+    const struct candidate *base = find_version(facts, RANK_BASE, UINT64_MAX);
+    const struct candidate *earlier = find_version(facts, RANK_NONE, log->row.seq);
+    const bool is_newest = recovery_has_same_content(&taken->row, &newest->row);
+    const bool may_have_overtaken = taken->rank == RANK_LATER && taken->source >= SOURCE_BACKUPS;
+
+    if (is_newest && (log->row.size == 0 || (facts->is_newest_log && !may_have_overtaken)))
+        return true;
+    if (log->rank == RANK_BASE && base)
+        return recovery_has_same_content(&taken->row, &base->row);
+    if (log->row.seq > taken->row.seq)
+        return is_newest;
+    return earlier ? recovery_has_same_content(&taken->row, &earlier->row)
+                   : is_newest && facts->is_newest_log;
+}
+
 bool
 recovery_copy_may_fit(const struct catalog_row *row, bool has_hash, uint64_t size,
     uint64_t mtime_ns)

@@ -56,6 +56,18 @@ bool recovery_wants_path(const struct candidate *, size_t count);
 /* Return true if `row` should take its hash and size from another row of its path. */
 bool recovery_takes_hash(const struct message_item *row, const struct candidate *other,
     uint64_t fork_seq);
+bool recovery_has_same_content(const struct message_item *, const struct message_item *);
+
+/* A SQLite database has come back, and this is a version of its log. */
+struct log_facts {
+    const struct candidate *versions, *taken; /* of the database, best first; and one of them */
+    size_t count;
+    const struct candidate *log;
+    bool is_newest_log; /* nothing has replaced or removed it */
+};
+
+bool recovery_log_fits(const struct log_facts *);
+
 /* Return true if a copy with this plain size and this time is worth reading for the row. */
 bool recovery_copy_may_fit(const struct catalog_row *, bool has_hash, uint64_t size,
     uint64_t mtime_ns);

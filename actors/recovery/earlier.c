@@ -14,7 +14,9 @@
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
 #include "actors/past/past.h"
+#include "base/names/database.h"
 #include "base/names/moment.h"
+#include "base/text_set.h"
 #include "conf/gateway/key_list.h"
 
 #include <sys/param.h>
@@ -28,6 +30,7 @@ struct earlier {
     size_t count;
     struct history_page pages[BACKUPS_MAX];
     uint64_t row_count;
+    struct text_set *gaps; /* the possible databases whose history has one */
 };
 
 /* ---- the key ------------------------------------------------------------------------------- */
@@ -128,6 +131,10 @@ add_version(void *earlier, const char *path, const struct past_version *version)
     if (version->has_gap && run_covers(self->run, path))
         summary_note(self->run, NOTE_UNCERTAIN, path, NULL);
     if (!row)
+        return true;
+    if (version->has_gap && database_may_have_size(row->size))
+        text_set_add(&self->gaps, path);
+    if (row->kind == PUT && databases_doubt_log(self->run, path, version->has_gap, self->gaps))
         return true;
     if (row->kind == PUT && is_withheld(self, path, row)) {
         summary_note(self->run, NOTE_WITHHELD, path, NULL);
@@ -332,6 +339,7 @@ earlier_load(struct recovery_run *run, struct fiber *fiber, struct report *repor
     add_snapshot(&self);
     add_versions(&self, "/", SCOPE_TREE);
     outcome = conclude(&self, report);
+    text_set_clear(&self.gaps);
     for (size_t i = 0; i < self.count; i++)
         history_page_fini(&self.pages[i]);
     return outcome;

@@ -19,7 +19,8 @@ static const char schema[] =
     "CREATE TABLE listed (path BLOB PRIMARY KEY, entry) WITHOUT ROWID;"
     "CREATE TABLE later (path BLOB PRIMARY KEY) WITHOUT ROWID;";
 
-_Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && COPY_RECORDED == 2 && REMOVE == 2,
+_Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && ROLE_UNDONE == 6 && COPY_RECORDED == 2 &&
+        REMOVE == 2,
     "as in the SQL");
 
 #define RANK "rank_of(source, seq, role, path)"
@@ -53,6 +54,7 @@ enum query {
     WANTS_BELOW,
     IS_AHEAD,
     DROP,
+    DROP_VERSION,
     DROP_BELOW,
     ADD_LATER,
     ADD_SUSPECT,
@@ -85,6 +87,7 @@ static const char *const queries[QUERIES] = {
                  " AND source = ?3 AND kind < 2 AND role >= 2 AND NOT EXISTS"
                  " (SELECT 1 FROM version WHERE path = v.path AND source = ?4 AND seq >= v.seq)",
     [DROP] = "UPDATE version SET role = 0 WHERE path = ?1",
+    [DROP_VERSION] = "UPDATE version SET role = 6 WHERE path = ?1 AND seq = ?2 AND role > 0",
     [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
     [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
     [ADD_SUSPECT] = "INSERT OR IGNORE INTO suspect VALUES (?1, ?2)",
@@ -319,6 +322,12 @@ void
 inventory_drop(struct inventory *self, const char *path)
 {
     execute(self, begin(self, DROP, view_of(path), 0));
+}
+
+void
+inventory_drop_version(struct inventory *self, const char *path, uint64_t seq)
+{
+    execute(self, begin(self, DROP_VERSION, view_of(path), seq));
 }
 
 void

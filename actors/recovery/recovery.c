@@ -2,7 +2,9 @@
 
 #include "actors/encryption/key_store.h"
 #include "actors/recovery/decide.h"
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
+#include "base/names/database.h"
 #include "base/names/uri.h"
 
 #include <inttypes.h>
@@ -78,9 +80,18 @@ for_each_backup(struct recovery_run *self, fiber_job *job)
     return await_jobs(self, 0);
 }
 
+static bool
+is_log(const char *path)
+{
+    AUTO_FREE char *database = database_of_log(path);
+
+    return database != nullptr;
+}
+
 /*
  * Make the choice for each path of a list, several at a time. We finish a parent before its
- * children begin, because it may turn out to be a file that displaces them.
+ * children begin, because it may turn out to be a file that displaces them. Likewise, the log of a
+ * database waits for the choice of that database.
  */
 static bool
 for_each_path(struct recovery_run *self, enum path_list list)
@@ -95,6 +106,8 @@ for_each_path(struct recovery_run *self, enum path_list list)
             fiber_pause(self->waiter.fiber);
         if (!run_covers(self, path))
             continue;
+        if (is_log(path) && !await_jobs(self, 0))
+            break;
         if (inventory_wants_below(self->inventory, path, 0))
             choice_make(self->waiter.fiber, self, view_dup(view_of(path)), &ignored);
         else

@@ -15,6 +15,7 @@
  *     earlier.c      the rows of an earlier time
  *     inventory.c    the rows and copies of all sources, by path
  *     choice.c       chooses the version of one path
+ *     databases.c    keeps a log away from a SQLite database that it does not fit
  *     fetch.c        finds and verifies content
  *     destination.c  writes the primary and its rows
  *     placeholders.c leaves the large files of a folder without a copy on their backups
@@ -554,6 +555,7 @@ bool inventory_wants_below(struct inventory *, const char *path, uint64_t least_
 /* Return true if the source has a write at or below the path that the named backup lacks. */
 bool inventory_is_ahead(struct inventory *, const struct recovery_source *, const char *path);
 void inventory_drop(struct inventory *, const char *path);
+void inventory_drop_version(struct inventory *, const char *path, uint64_t seq); /* stays listed */
 void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);
 void inventory_add_suspect(struct inventory *, const char *path, uint64_t seq);
@@ -568,6 +570,15 @@ uint64_t inventory_least_bytes(struct inventory *, uint64_t room_bytes);
 
 /* choice.c. The argument is a path, which the job frees. */
 fiber_job choice_make;
+
+/* databases.c */
+struct text_set;
+/* After the choice of a file, drop the versions of its logs that do not fit. `taken` may be NULL. */
+void databases_review_logs(const struct attempt *, const struct candidate *all, size_t count,
+    const struct candidate *taken);
+/* Return true for a log of an earlier time, if its history or its database's has a gap. */
+bool databases_doubt_log(struct recovery_run *, const char *path, bool has_gap,
+    const struct text_set *gaps);
 
 /* fetch.c. These return true once the content is verified, and the attempt's row is filled in. */
 bool fetch_from(struct attempt *, const struct copy_address *);

@@ -332,8 +332,8 @@ list_remote(struct copy_plan *self, const struct copy_item *directory, struct co
  * Return true if the target has the source's time, as exactly as its file system allows.  Linux
  * rounds down, so a later time in the target is another time.
  */
-static bool
-is_same_time(uint64_t source_ns, uint64_t target_ns)
+bool
+copy_is_same_time(uint64_t source_ns, uint64_t target_ns)
 {
     return !mtime_is_before(source_ns, target_ns) && mtime_is_near(target_ns, source_ns);
 }
@@ -346,7 +346,7 @@ copy_has_time(struct copy_plan *self, const struct copy_item *item)
 
     stat_remote(self, &there, &result);
     knarr_result_clear(&result);
-    return is_same_time(item->mtime_ns, there.mtime_ns);
+    return copy_is_same_time(item->mtime_ns, there.mtime_ns);
 }
 
 static bool
@@ -385,7 +385,7 @@ compare(struct copy_plan *self, struct copy_item *item, const struct copy_item *
         .source = type_of(item),
         .target = type_of(there),
         .has_same_size = there && item->size == there->size,
-        .has_same_time = there && is_same_time(item->mtime_ns, there->mtime_ns),
+        .has_same_time = there && copy_is_same_time(item->mtime_ns, there->mtime_ns),
     };
     enum copy_action action = overwrite_for_copy(facts);
     const bool may_be_equal = facts.source == facts.target && facts.has_same_size &&
@@ -683,8 +683,8 @@ copy_space_for(const struct copy_plan *self, const struct copy_item *item)
 }
 
 /* A placeholder takes no more than the file that it replaces, so a full primary can give up its copy. */
-static bool
-reserve_space(struct copy_plan *self, const struct copy_item *item)
+bool
+copy_reserve_space(struct copy_plan *self, const struct copy_item *item)
 {
     const bool takes_space =
         item->needs_copy && !item->is_directory && !(item->terms.is_served && !item->is_new);
@@ -714,7 +714,7 @@ copy_plan_item(struct copy_plan *self, struct copy_item *item)
     item->needs_copy |= self->resends && !item->is_directory;
     item->has_grown &= !self->resends && !item->terms.is_served && !item->is_placeholder;
     if (item->is_blocked || (item->destroys && self->is_protected) || self->has_failed ||
-        !reserve_space(self, item)) {
+        !copy_reserve_space(self, item)) {
         copy_item_fini(item);
         return;
     }

@@ -131,6 +131,8 @@ void copy_fail_as_altered(struct copy_plan *, const struct copy_item *);
 bool copy_was_altered(struct copy_plan *, const struct copy_item *); /* before this comparison */
 /* Return the bytes that the copy of a local file takes on the primary. */
 uint64_t copy_space_for(const struct copy_plan *, const struct copy_item *);
+/* Take that from `free_bytes`. False: it does not fit, which is an error of the plan. */
+bool copy_reserve_space(struct copy_plan *, const struct copy_item *);
 /*
  * Compare a local item without its entries, and add the work. An item with `is_blocked` gets no
  * work, and neither does a directory that the server has.
@@ -168,6 +170,7 @@ void copy_report_errno(struct copy_plan *, const char *path, const char *act);
 /* Make a failed request the newest `error`, without failing the plan. */
 void copy_keep_refusal(struct copy_plan *, const struct knarr_result *);
 
+bool copy_is_same_time(uint64_t source_ns, uint64_t target_ns);
 /* Return true if the directory on the server has the time of the item. */
 bool copy_has_time(struct copy_plan *, const struct copy_item *);
 

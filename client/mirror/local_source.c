@@ -106,6 +106,16 @@ source_open_in_tree(struct local_source *self, struct tree_file file)
     return source_init(self, file.path, nofollow_open_file(file.top_fd, file.below));
 }
 
+bool
+source_open_settled(struct local_source *self, const char *name, int fd)
+{
+    if (!source_init(self, name, fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)))
+        return false;
+    self->stamp = local_stamp(&self->found);
+    self->start = self->offset = 0;
+    return true;
+}
+
 void
 source_close(struct local_source *self)
 {
@@ -188,7 +198,7 @@ read_checked(struct local_source *self, void *into, size_t capacity)
     const ssize_t got = read_next(self, into, capacity);
 
     if (self->sum && (got == 0 || (uint64_t) self->offset == self->size))
-        self->is_torn = is_torn(self);
+        self->is_torn = is_torn(self) || (self->confirm && !self->confirm(self->context));
     return self->is_torn || (self->is_cancelled && *self->is_cancelled) ? -1 : got;
 }
 

@@ -36,6 +36,9 @@ struct local_source {
     const atomic_bool *is_cancelled; /* by another thread; or NULL */
     const struct frontend *frontend; /* set it before you send the file, or read it whole */
     struct put_terms terms;
+    /* Or NULL. Is asked before the last bytes leave, perhaps repeatedly. False makes the file torn. */
+    bool (*confirm)(void *context);
+    void *context;
     struct content_hash *hash; /* of the bytes so far, after source_starts_with(); else NULL */
 };
 
@@ -43,6 +46,8 @@ struct local_source {
 bool source_open(struct local_source *, const char *name);
 /* Open only a regular file, and follow no link. */
 bool source_open_in_tree(struct local_source *, struct tree_file);
+/* Read an open file from its start. No second read checks it while it keeps its present stamp. */
+bool source_open_settled(struct local_source *, const char *name, int fd);
 void source_close(struct local_source *);
 
 /*

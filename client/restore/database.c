@@ -14,32 +14,16 @@
 #include <errno.h>
 #include <sys/param.h>
 
-enum part { PART_WAL, PART_JOURNAL, PART_SHM, PART_MAIN, PARTS };
-
-static const char *const suffixes[PARTS] = { "-wal", "-journal", "-shm", "" };
-static const char header[] = "SQLite format 3"; /* with its NUL */
-
 struct database {
-    struct step *parts[PARTS];
-    enum plan_action actions[PARTS];
+    struct step *parts[DATABASE_PARTS];
+    enum plan_action actions[DATABASE_PARTS];
     bool has_changed;
 };
-
-char *
-database_of_log(const char *path)
-{
-    const char *dash = strrchr(path, '-');
-
-    for (enum part part = 0; dash && dash[-1] != '/' && part < PART_MAIN; part++)
-        if (strcmp(dash, suffixes[part]) == 0)
-            return memory_copy(path, (size_t) (dash - path));
-    return nullptr;
-}
 
 static void
 database_fini(struct database *self)
 {
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         step_free(&self->parts[part]);
 }
 
@@ -58,10 +42,11 @@ began_with_header(struct step *main)
 {
     [[gnu::cleanup(bytes_free)]] struct bytes start = {};
 
-    if (main->facts.then != PLAN_FILE || main->wanted->size < sizeof header)
+    if (main->facts.then != PLAN_FILE || main->wanted->size < sizeof DATABASE_MAGIC)
         return false;
-    if (step_read(main, 0, sizeof header, take_start, &start))
-        return view_equal(bytes_view(&start), (struct view){ header, sizeof header });
+    if (step_read(main, 0, sizeof DATABASE_MAGIC, take_start, &start))
+        return view_equal(bytes_view(&start),
+            (struct view){ DATABASE_MAGIC, sizeof DATABASE_MAGIC });
     knarr_result_clear(&main->result);
     result_init(&main->result);
     main->is_unreadable = false;
@@ -73,7 +58,7 @@ has_log(const struct database *self)
 {
     struct restore *restore = self->parts[PART_MAIN]->restore;
 
-    for (enum part part = 0; part < PART_MAIN; part++)
+    for (enum database_part part = 0; part < PART_MAIN; part++)
         if (self->parts[part]->wanted || restore->target->has(restore, self->parts[part]->path))
             return true;
     return false;
@@ -87,7 +72,7 @@ is_database(const struct database *self)
 
     target->look(main);
     return main->result.outcome == KNARR_DONE && has_log(self) &&
-        (target->begins_with(main, (struct view){ header, sizeof header }) ||
+        (target->begins_with(main, (struct view){ DATABASE_MAGIC, sizeof DATABASE_MAGIC }) ||
             began_with_header(main));
 }
 
@@ -95,14 +80,14 @@ is_database(const struct database *self)
 
 struct point {
     uint64_t at_ns;
-    struct earlier_entry *entries[PARTS];
-    enum part part; /* that is being asked for */
+    struct earlier_entry *entries[DATABASE_PARTS];
+    enum database_part part; /* that is being asked for */
 };
 
 static void
 point_fini(struct point *self)
 {
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         free(self->entries[part]);
 }
 
@@ -144,7 +129,7 @@ find_point(struct point *self, const struct database *database)
     self->part = PART_MAIN;
     if (!ask_point(self, database->parts[PART_MAIN]))
         return false;
-    for (self->part = 0; self->part < PARTS; self->part++)
+    for (self->part = 0; self->part < DATABASE_PARTS; self->part++)
         if (!ask_point(self, database->parts[self->part]))
             return false;
     return self->entries[PART_MAIN] && self->entries[PART_MAIN]->exists;
@@ -161,7 +146,7 @@ needs_point(const struct database *self)
     const struct step *main = self->parts[PART_MAIN];
     bool is_unsure = false, had_log = false;
 
-    for (enum part part = 0; part < PARTS; part++) {
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
         const struct step *step = self->parts[part];
         const bool has_gap =
             step->listed && step->wanted != &step->present.entry && step->listed->is_unsure;
@@ -187,7 +172,7 @@ choose_point(struct database *self)
         result_report(&main->result, REFUSED, &why);
         return;
     }
-    for (enum part part = 0; part < PARTS; part++) {
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
         step_want(self->parts[part], point.entries[part],
             (struct earlier_time){ point.at_ns, true, main->rollback.time.backup });
         point.entries[part] = nullptr;
@@ -202,9 +187,9 @@ choose_one_source(struct database *self)
 {
     bool is_from_backups = false;
 
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         is_from_backups |= self->parts[part]->earlier != nullptr;
-    for (enum part part = 0; part < PARTS && is_from_backups; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS && is_from_backups; part++)
         if (!rollback_is_answer(&self->parts[part]->rollback, &self->parts[part]->present.entry,
                 nullptr))
             step_want_listed(self->parts[part]);
@@ -215,7 +200,7 @@ choose_one_source(struct database *self)
 static bool
 has_failed(const struct database *self)
 {
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         if (self->parts[part]->result.outcome != KNARR_DONE)
             return true;
     return false;
@@ -228,12 +213,13 @@ rescue(struct database *self)
     struct restore *restore = self->parts[PART_MAIN]->restore;
     bool is_needed = false;
 
-    for (enum part part = 0; part < PARTS; part++) {
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
         if (restore->target->has(restore, self->parts[part]->path))
             return;
         is_needed = is_needed || step_needs_rescue(self->parts[part]);
     }
-    for (enum part part = 0; part < PARTS && is_needed && !has_failed(self); part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS && is_needed && !has_failed(self);
+         part++)
         step_rescue(self->parts[part]);
 }
 
@@ -245,23 +231,23 @@ decide(struct database *self)
     struct restore *restore = main->restore;
     bool has_writer = false;
 
-    for (enum part part = 0; part < PARTS; part++) {
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
         struct step *step = self->parts[part];
 
         step->facts.is_in_database = true;
         self->actions[part] = step_decide(step);
         has_writer |= step->facts.now == PLAN_FILE && restore->target->has_writer(step);
     }
-    plan_join(self->actions, PARTS, has_writer);
+    plan_join(self->actions, DATABASE_PARTS, has_writer);
     if (main->facts.has_time || (main->facts.now == PLAN_ABSENT || restore->result->is_file))
         return;
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         if (!plan_changes(self->actions[part]))
             self->actions[part] = PLAN_IGNORE;
 }
 
 static bool
-is_written(const struct database *self, enum part part)
+is_written(const struct database *self, enum database_part part)
 {
     return self->actions[part] == PLAN_CREATE || self->actions[part] == PLAN_REPLACE;
 }
@@ -269,7 +255,7 @@ is_written(const struct database *self, enum part part)
 static void
 fetch(struct database *self)
 {
-    for (enum part part = 0; part < PARTS && !has_failed(self); part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS && !has_failed(self); part++)
         if (is_written(self, part))
             step_fetch(self->parts[part]);
 }
@@ -280,11 +266,11 @@ make_room(struct database *self)
 {
     bool is_needed = false;
 
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         is_needed |= step_lacks_room(self->parts[part]);
-    for (enum part part = 0; part < PARTS && is_needed; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS && is_needed; part++)
         is_needed = !is_written(self, part) || step_can_read(self->parts[part]);
-    for (enum part part = PARTS; part-- > 0 && is_needed;) {
+    for (enum database_part part = DATABASE_PARTS; part-- > 0 && is_needed;) {
         if (!plan_changes(self->actions[part]) || self->parts[part]->facts.now != PLAN_FILE)
             continue;
         is_needed = step_vacate(self->parts[part]);
@@ -300,13 +286,13 @@ change(struct database *self)
 {
     const struct target *target = self->parts[PART_MAIN]->restore->target;
 
-    for (enum part part = 0; part < PARTS && !has_failed(self); part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS && !has_failed(self); part++)
         if (plan_changes(self->actions[part]))
             target->may_change(self->parts[part]);
     fetch(self);
     if (make_room(self))
         fetch(self);
-    for (enum part part = 0; part < PARTS && !has_failed(self); part++) {
+    for (enum database_part part = 0; part < DATABASE_PARTS && !has_failed(self); part++) {
         if (is_written(self, part))
             target->publish(self->parts[part]);
         else
@@ -318,7 +304,7 @@ change(struct database *self)
 static bool
 has_existed(const struct database *self)
 {
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         if (self->parts[part]->wanted)
             return true;
     return false;
@@ -327,7 +313,7 @@ has_existed(const struct database *self)
 static bool
 has_only_files(const struct database *self)
 {
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         if (self->parts[part]->facts.then == PLAN_DIRECTORY)
             return false;
     return self->parts[PART_MAIN]->facts.now != PLAN_DIRECTORY;
@@ -345,15 +331,15 @@ restore_together(struct database *self)
         choose_point(self);
     if (!has_failed(self))
         decide(self);
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         if (is_written(self, part) && self->parts[part]->facts.now == PLAN_DIRECTORY)
             step_fail(self->parts[part], "written", EISDIR);
     if (!main->rollback.is_dry && !main->restore->only_checks)
         change(self);
     else
-        for (enum part part = 0; part < PARTS && !has_failed(self); part++)
+        for (enum database_part part = 0; part < DATABASE_PARTS && !has_failed(self); part++)
             step_act(self->parts[part], self->actions[part]);
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         step_end(self->parts[part]);
     if (has_failed(self))
         step_emit(main, self->has_changed ? RESTORE_DATABASE_MIXED : RESTORE_DATABASE_STAYS);
@@ -363,7 +349,7 @@ restore_together(struct database *self)
 static void
 restore_apart(struct database *self)
 {
-    for (enum part part = 0; part < PARTS; part++) {
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
         struct step *step = self->parts[part];
 
         if (!restore_is_within(step->path, step->restore->options->path))
@@ -380,8 +366,8 @@ database_restore(struct restore *restore, const struct rollback *model, const ch
 {
     [[gnu::cleanup(database_fini)]] struct database self = {};
 
-    for (enum part part = 0; part < PARTS; part++) {
-        AUTO_FREE char *name = memory_print("%s%s", path, suffixes[part]);
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
+        AUTO_FREE char *name = database_path(path, part);
 
         self.parts[part] = step_find(restore, model, name);
         self.parts[part]->uncounted_bytes =
@@ -391,7 +377,7 @@ database_restore(struct restore *restore, const struct rollback *model, const ch
         restore_apart(&self);
         return;
     }
-    for (enum part part = 0; part < PARTS; part++)
+    for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         text_set_add(&restore->seen, self.parts[part]->path);
     restore_together(&self);
 }

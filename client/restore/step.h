@@ -26,6 +26,7 @@
 
 #include "base/cleanup.h"
 #include "base/memory.h"
+#include "base/names/database.h"
 #include "base/text_set.h"
 #include "client/backups/rollback.h"
 #include "client/described.h"
@@ -213,8 +214,6 @@ void step_end(struct step *);     /* report its failure, if any */
 void step_run(struct step *);     /* all of that */
 
 /* database.c */
-/* Return the path without the suffix of a SQLite log, on the heap; NULL if it has none. */
-char *database_of_log(const char *path);
 void database_restore(struct restore *, const struct rollback *model, const char *path);
 
 /* older.c */

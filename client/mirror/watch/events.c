@@ -178,7 +178,7 @@ may_move_file(struct watcher *self, char *from, char *to)
         source.size == here.size && mtime_is_near(source.mtime_ns, here.mtime_ns);
     action = overwrite_for_rename(facts);
     is_free = action != RENAME_SKIP && !copy_stat_remote(plan, &target);
-    may_move = action == RENAME_AND_REPLACE || is_free;
+    may_move = (action == RENAME_AND_REPLACE || is_free) && !databases_forbid_move(self, &here);
     if (may_move && !is_free && has_grown(self, &here, &target)) {
         job_add(&self->paths[URGENT], from); /* it goes before the new bytes arrive */
         may_move = false;

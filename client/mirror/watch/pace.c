@@ -17,9 +17,9 @@
  * such a file is closed after it was open for a quarter of its wait, as when a virtual machine shuts
  * down, it goes at once.
  *
- * NAME and NAME-* are one group, like a database and its journal: an old database beside a newer
- * -wal is corrupt. The files of a group wait and go together, removals too. If a file changes while
- * its group is being sent, the group goes once more without a wait.
+ * NAME and NAME-* are one group, like a database and its journal. The files of a group wait and go
+ * together, removals too. If a file changes while its group is being sent, the group goes once more
+ * without a wait. A SQLite database needs no second try, because databases.c sends it whole.
  *
  * Each copy of an unfinished download would be uploaded in full, and be of no use to anybody. So
  * these files wait for their end, or for a flush:
@@ -60,6 +60,7 @@ struct file_group {
     uint64_t sent_ms, wait_ms, least_wait_ms;
     uint64_t stamp;      /* of the waiting files, after a spoiled attempt; else 0 */
     bool has_companions; /* a file NAME-* */
+    bool is_database;
     bool is_torn, is_repeated;
     bool is_hurried; /* a backup waits, so the files go as soon as the present save has ended */
     bool
@@ -191,7 +192,8 @@ pace_note_event(struct watcher *self, const char *path, enum file_event event)
         group->unsent_ms = clock_ms();
     job_add(&group->waiting, path);
     group->changed_ms = clock_ms();
-    group->is_torn |= group->has_companions && !group->is_repeated && is_being_sent(self, group);
+    group->is_torn |= group->has_companions && !group->is_database && !group->is_repeated &&
+        is_being_sent(self, group);
     group->is_finished = event == FILE_SETTLED && job_find(self->failed, path) &&
         (group->is_finished ||
             (group->opened_ms > 0 && clock_ms() >= group->opened_ms + group->wait_ms / REST_PART));
@@ -218,6 +220,15 @@ pace_note_replaced(struct watcher *self, const char *path, uint64_t size)
 
     group->least_wait_ms = MAX(group->least_wait_ms, wait_ms);
     group->wait_ms = MAX(group->wait_ms, wait_ms);
+    group->sent_ms = clock_ms();
+}
+
+void
+pace_note_database(struct watcher *self, const char *name)
+{
+    struct file_group *group = group_of(self, name);
+
+    group->is_database = true;
     group->sent_ms = clock_ms();
 }
 
@@ -251,7 +262,9 @@ static bool
 is_in_lane(const struct watcher *self, const struct file_group *group)
 {
     for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path && job_find(group->waiting, lane->path))
+        if (lane->path &&
+            (job_find(group->waiting, lane->path) ||
+                (lane->database && lane_has(lane, group->name))))
             return true;
     return false;
 }

@@ -6,7 +6,6 @@
 #include "base/memory.h"
 #include "base/names/patterns.h"
 #include "base/system/nofollow.h"
-#include "base/system/thread.h"
 #include "client/batch.h"
 #include "client/change.h"
 #include "client/mirror/tree_copy.h"
@@ -14,18 +13,15 @@
 #include "client/tree/local.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/param.h>
 
-enum { URGENT_BYTES = 64 << 20 };
 enum { SLICE_BYTES_MIN = 256 << 10, SENDING_MS = 2000 };
 enum { RETRY_MS = 1000, DOUBLINGS_MAX = 8 };
 
 /* No writer waits for the watcher, so the watcher waits for no backup. */
 const struct knarr_write_options watch_write_options = { .acks = KNARR_ACKS_NONE };
 
-/* Return true if the parents of the path are real directories. */
-static bool
+bool
 watch_reaches(const struct watcher *self, const char *path)
 {
     struct stat found;
@@ -89,8 +85,8 @@ work_send_missing(struct watcher *self)
  * Record the result for a path, and schedule a retry after an error.  After an event, the first
  * failure is excused: often the file has just changed, or has gone.
  */
-static void
-record_result(struct watcher *self, const char *path, const struct report *error)
+void
+work_record_result(struct watcher *self, const char *path, const struct report *error)
 {
     struct watch_job *job = job_find(self->failed, path);
 
@@ -102,6 +98,7 @@ record_result(struct watcher *self, const char *path, const struct report *error
         job = job_add(&self->failed, path);
         free(job->reason);
         job->cause = error->cause;
+        job->is_excused = false;
         job->reason = memory_print("%s", error->text);
         job->due_ms = clock_ms() + ((uint64_t) RETRY_MS << job->failures);
         job->gets_silent_retry = self->has_compared;
@@ -109,29 +106,23 @@ record_result(struct watcher *self, const char *path, const struct report *error
     }
 }
 
-/* Return true if a busy file can wait for its turn, because no `wait` needs it now. */
-static bool
-can_wait(struct watcher *self, const char *path)
+bool
+work_can_wait(struct watcher *self, const char *path)
 {
     return self->flushed == self->flushes && pace_holds(self, path);
 }
 
-bool
-work_is_under_way(const struct watcher *self, const char *path)
-{
-    for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path && strcmp(lane->path, path) == 0)
-            return true;
-    return job_find(self->large[URGENT], path) || job_find(self->large[BACKGROUND], path);
-}
-
-/* The retry of a file that is under way would only repeat that attempt. */
+/*
+ * The retry of a file that is under way would only repeat that attempt. A busy database does not wait
+ * for its turn, which may come only once an hour.
+ */
 void
 work_retry(struct watcher *self, bool retries_all)
 {
     for (struct watch_job *job = self->failed; job; job = job->hh.next)
         if (retries_all ||
-            (job->due_ms <= clock_ms() && !can_wait(self, job->path) &&
+            (job->due_ms <= clock_ms() &&
+                (job->busy_since_ms > 0 || !work_can_wait(self, job->path)) &&
                 !work_is_under_way(self, job->path)))
             job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
 }
@@ -146,21 +137,30 @@ is_on_server(struct watcher *self, const struct copy_item *item)
     return exists && stored.size == item->size && stored.mtime_ns == item->mtime_ns;
 }
 
-/* Note the files that a plan has sent. After a failure, only the server knows these files. */
-static void
-note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
+void
+work_note_item(struct watcher *self, const struct copy_item *item)
 {
-    for (const struct copy_item *item = plan->items.at; item < plan->items.at + plan->items.count;
-         item++) {
-        if (*item->path)
-            owners_note_omissions(self, item);
-        if (item->is_directory || !item->needs_copy || (has_failed && !is_on_server(self, item)))
-            continue;
-        if (item->is_new)
-            absences_note_new_file(self, item->path);
-        else if (item->destroys)
-            pace_note_replaced(self, item->path, item->size);
-        self->absences.is_outdated = true;
+    if (*item->path)
+        owners_note_omissions(self, item);
+    if (item->is_directory || !item->needs_copy)
+        return;
+    if (item->is_new)
+        absences_note_new_file(self, item->path);
+    else if (item->destroys)
+        pace_note_replaced(self, item->path, item->size);
+    self->absences.is_outdated = true;
+}
+
+/* Note the files that a plan has sent. After a failure, only the server knows these files. */
+void
+work_note_sent(struct watcher *self, const struct copy_plan *plan, bool has_failed)
+{
+    for (size_t i = 0; i < plan->items.count; i++) {
+        struct copy_item item = plan->items.at[i];
+
+        item.needs_copy =
+            item.needs_copy && !item.is_directory && (!has_failed || is_on_server(self, &item));
+        work_note_item(self, &item);
     }
 }
 
@@ -168,150 +168,6 @@ static const struct report *
 error_of(const struct watcher *self)
 {
     return self->plan.has_failed || self->plan.is_aborted ? &self->plan.error : NULL;
-}
-
-/* ---- large files ----------------------------------------------------------------------------- */
-
-static void
-lane_run(void *context)
-{
-    struct lane *lane = context;
-    struct knarr *knarr = lane->args->connect(&lane->plan.error);
-    struct copy_item item = { .path = lane->path };
-
-    copy_plan_clear(&lane->plan);
-    if (!knarr) {
-        lane->plan.has_failed = true;
-    } else if (copy_stat_local(&lane->plan, &item) && !item.is_special) {
-        lane->plan.knarr = knarr;
-        copy_plan_item(&lane->plan, &item);
-        lane->destroys = item.destroys;
-        lane->has_compared = true;
-        tree_send(&lane->plan, &watch_write_options);
-    }
-    knarr_close(&knarr);
-    lane->is_done = true;
-    wakeup_set(lane->wakeup);
-}
-
-/*
- * Return true if a lane is sending the path, and queue the path behind that upload.  Two uploads
- * could overtake each other.
- */
-static bool
-waits_for_lane(struct watcher *self, const char *path)
-{
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path && strcmp(lane->path, path) == 0) {
-            lane->is_stale = true;
-            return true;
-        }
-    return false;
-}
-
-static void
-lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
-    enum priority priority)
-{
-    char *path = memory_print("%s", job->path);
-    struct stat found = { .st_size = 0 };
-
-    nofollow_stat(self->plan.top_fd, path, &found);
-    *lane = (struct lane){ .priority = priority,
-        .wakeup = self->wakeup,
-        .args = self->args,
-        .path = path,
-        .stamp = local_stamp(&found),
-        .plan = { .frontend = self->plan.frontend,
-            .keeps_errors = true,
-            .directory = self->top,
-            .top_fd = fcntl(self->plan.top_fd, F_DUPFD_CLOEXEC, 0),
-            .uri = self->plan.uri,
-            .is_upload = true,
-            .is_protected = protection_covers(self, path),
-            .free_bytes = self->plan.free_bytes,
-            .keeps_holes = self->plan.keeps_holes,
-            .serves = self->plan.serves,
-            .usual = self->plan.usual,
-            .resends = job->resends,
-            .known_stamp = job->stamp,
-            .is_busy = job_find(self->resending.busy, path),
-            .is_cancelled = &lane->is_cancelled } };
-    lane->size = copy_space_for(&lane->plan,
-        &(struct copy_item){ .path = path, .size = (uint64_t) found.st_size });
-    self->plan.free_bytes -= MIN(self->plan.free_bytes, lane->size);
-    lane->thread = thread_start(lane_run, lane);
-    if (!lane->thread)
-        lane_run(lane);
-}
-
-static bool
-is_spoiled(const struct watcher *self, const struct lane *lane)
-{
-    struct stat found;
-
-    return !lane->is_cancelled && lane->plan.has_failed &&
-        nofollow_stat(self->plan.top_fd, lane->path, &found) && local_stamp(&found) != lane->stamp;
-}
-
-static void
-lane_end(struct watcher *self, struct lane *lane)
-{
-    bool is_sent;
-
-    if (lane->thread)
-        thread_join(&lane->thread);
-    is_sent = !lane->is_cancelled && !lane->plan.has_failed && lane->has_compared;
-    if (!lane->is_cancelled) {
-        record_result(self, lane->path, lane->plan.has_failed ? &lane->plan.error : NULL);
-        resending_note_result(self, lane->path, &lane->plan);
-    }
-    protection_note(self, lane->path,
-        (struct protection_look){ !is_sent,
-            .local = &(struct copy_item){ .destroys = lane->destroys } });
-    if (is_sent)
-        note_sent(self, &lane->plan, false);
-    lane->is_stale |= !lane->plan.has_failed && !lane->has_compared; /* the file has gone */
-    if (is_spoiled(self, lane)) {
-        pace_note_spoiled(self, lane->path);
-        lane->is_stale &= !can_wait(self, lane->path);
-    }
-    if (lane->is_stale || lane->is_cancelled)
-        job_add(&self->paths[URGENT], lane->path)->is_deep = true;
-    bytes_add(&self->plan.hashes.present, bytes_view(&lane->plan.hashes.present));
-    copy_plan_fini(&lane->plan);
-    free(lane->path);
-    lane->path = NULL;
-}
-
-/*
- * Collect the finished lanes, and start waiting files.  The first lane stays free for urgent files
- * of a moderate size.
- */
-static void
-run_lanes(struct watcher *self)
-{
-    wakeup_clear(self->wakeup);
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
-        if (lane->path && lane->is_done)
-            lane_end(self, lane);
-        for (enum priority priority = URGENT;
-             priority < (lane == self->lanes ? BACKGROUND : PRIORITIES); priority++)
-            for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
-                 job_drop(queue, *queue))
-                if (!watch_reaches(self, (*queue)->path))
-                    protection_pass_to_parent(self, (*queue)->path);
-                else if (!waits_for_lane(self, (*queue)->path))
-                    lane_begin(self, lane, *queue, priority);
-    }
-}
-
-void
-work_cancel(struct watcher *self, const char *path)
-{
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path && watch_is_within(lane->path, path))
-            lane->is_cancelled = true;
 }
 
 /* ---- paths ----------------------------------------------------------------------------------- */
@@ -470,8 +326,7 @@ clear_gone_path(struct watcher *self, struct watch_job *job, enum priority prior
 static void
 queue_large(struct watcher *self, const struct copy_item *item, enum priority priority)
 {
-    struct watch_job *job =
-        job_add(&self->large[item->size > URGENT_BYTES ? BACKGROUND : priority], item->path);
+    struct watch_job *job = lanes_queue(self, item, priority);
 
     job->resends |= self->plan.resends;
     if (self->plan.resends)
@@ -516,13 +371,27 @@ examine_local(struct watcher *self, struct watch_job *job, struct copy_item *ite
     return true;
 }
 
+/* Leave any part of a database to a lane. Returns as examine() does. `local` may be NULL. */
+static bool
+examine_database(struct watcher *self, struct watch_job *job, const struct copy_item *local,
+    struct copy_item *take_main, enum priority priority)
+{
+    const bool is_main = strcmp(take_main->path, job->path) == 0;
+    const bool is_clear = !local || clear_path(self, job->path, local);
+
+    if (is_clear)
+        databases_queue(self, take_main, job->resends, priority);
+    free(take_main->path);
+    return !is_main || !is_clear;
+}
+
 /* Compare a path, and do or queue its work. False: a listing or a lane continues the job. */
 static bool
 examine(struct watcher *self, struct watch_job *job, enum priority priority)
 {
     const bool is_absent = take_absence(self, job->path);
-    struct copy_item item = { .path = job->path };
-    bool exists, is_clear;
+    struct copy_item item = { .path = job->path }, main;
+    bool exists, is_wanted, is_clear;
 
     if (!excluded_clear_path(self, job->path))
         return true;
@@ -530,7 +399,7 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
         protection_note(self, job->path, (struct protection_look){ .local = NULL });
         return true;
     }
-    if (waits_for_lane(self, job->path))
+    if (lanes_delay(self, job->path))
         return false;
     if (left_out_take(self, job->path)) /* before we touch it: it may hang */
         return true;
@@ -553,8 +422,13 @@ examine(struct watcher *self, struct watch_job *job, enum priority priority)
     if (left_out_take(self, job->path))
         return true;
     self->absences.is_outdated |= job_covering(self->absences.paths, job->path) != NULL;
-    if (exists && (!*job->path || !copy_ignores(&self->plan, &item)))
+    is_wanted = exists && (!*job->path || !copy_ignores(&self->plan, &item));
+    if (is_wanted && databases_find(self, &item, &main))
+        return examine_database(self, job, &item, &main, priority);
+    if (is_wanted)
         return examine_local(self, job, &item, priority, is_absent);
+    if (!exists && !error_of(self) && databases_find_for_gone(self, job->path, &main))
+        return examine_database(self, job, NULL, &main, priority);
     /* An excluded entry leaves the server's entry alone. A special file or a secret counts as no entry. */
     is_clear = (exists && !item.is_special && !item.is_secret) ||
         (!error_of(self) && clear_gone_path(self, job, priority));
@@ -604,7 +478,7 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
     has_failed = error_of(self);
     failed_ms = clock_ms();
     if (!has_failed || (count > 1 && !self->plan.is_aborted))
-        note_sent(self, &self->plan, has_failed);
+        work_note_sent(self, &self->plan, has_failed);
     for (size_t i = 0; i < count && *queue && !self->plan.is_aborted; i++) {
         if (has_failed && count > 1) {
             if (i > 0 && clock_ms() > failed_ms + SENDING_MS)
@@ -613,7 +487,7 @@ send_paths(struct watcher *self, enum priority priority, size_t most)
             continue;
         }
         if (has_failed || is_complete[i]) {
-            record_result(self, (*queue)->path, error_of(self));
+            work_record_result(self, (*queue)->path, error_of(self));
             resending_note_result(self, (*queue)->path, &self->plan);
         }
         job_drop(queue, *queue);
@@ -689,7 +563,7 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
     if (is_extra && (excluded_take(self, item) || awaits_clearing(listing, item->path)))
         return;
     if (is_extra && !protection_covers(self, item->path) && !left_out_covers(self, item->path) &&
-        !explains_removal(listing, item->path)) {
+        !explains_removal(listing, item->path) && !databases_explain_removal(self, item)) {
         absences_add(self, item);
         return;
     }
@@ -697,7 +571,8 @@ take_difference(void *context, const struct copy_item *item, bool is_extra)
         absences_add(self, item);
     if (is_extra || !item->is_new)
         protection_suspect(self, item->path);
-    if (!item->is_directory && !protection_covers(self, item->path) && can_wait(self, item->path))
+    if (!item->is_directory && !protection_covers(self, item->path) &&
+        work_can_wait(self, item->path))
         return;
     job = job_add(&self->paths[listing->priority], item->path);
     job->is_deep = true;
@@ -729,7 +604,7 @@ list_directory(struct watcher *self, enum priority priority)
         protection_suspect(self, item.path);
     if (self->plan.is_aborted)
         return;
-    record_result(self, item.path, error_of(self));
+    work_record_result(self, item.path, error_of(self));
     job_drop(&self->listings[priority], self->listings[priority]);
 }
 
@@ -770,16 +645,13 @@ work_step(struct watcher *self)
         if (self->paths[priority])
             send_paths(self, priority, BATCH_REQUESTS);
     }
-    run_lanes(self);
+    lanes_step(self);
 }
 
 void
 work_close(struct watcher *self)
 {
-    work_cancel(self, "");
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
-        if (lane->path)
-            lane_end(self, lane);
+    lanes_close(self);
     for (enum priority priority = URGENT; priority < PRIORITIES; priority++) {
         jobs_clear(&self->paths[priority]);
         jobs_clear(&self->listings[priority]);

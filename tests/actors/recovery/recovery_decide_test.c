@@ -402,7 +402,60 @@ only_a_complete_recovery_explains_the_extra_files_of_a_backup(void)
     check(!recovery_explains_extras((uint64_t[NOTE_KINDS]){ [NOTE_MISSING] = 1 }, true, &healthy));
 }
 
+/* A version of a database or of its log, from a backup. A letter stands for the content. */
+#define VERSION(rank_, seq_, content)                                             \
+    {                                                                             \
+        .row = { .kind = PUT, .seq = seq_, .size = 512, .hash = { content, 1 } }, \
+        .source = SOURCE_BACKUPS, .rank = RANK_##rank_                            \
+    }
+
+static void
+a_log_comes_back_only_beside_its_database(void)
+{
+    static const struct {
+        const char *reason;
+        bool fits;
+        struct candidate versions[2];
+        size_t taken;
+        struct candidate log;
+        bool is_newest_log;
+    } rows[] = {
+        { "a recovery point, in whatever order it was written", true,
+            { VERSION(BASE, 6, "b"), VERSION(OLDER, 1, "a") }, 0, VERSION(BASE, 5, "w"), true },
+        { "the whole new set has arrived", true, { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") },
+            0, VERSION(LATER, 12, "w"), true },
+        { "only the new log has arrived", false, { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") },
+            1, VERSION(LATER, 12, "w"), true },
+        { "the old set stands in", true, { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") }, 1,
+            VERSION(BASE, 2, "w"), false },
+        { "the old log was replaced or removed", false,
+            { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") }, 0, VERSION(BASE, 2, "w"), false },
+        { "the backup has not heard of the new log", false,
+            { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") }, 0, VERSION(BASE, 2, "w"), true },
+        { "the database has only a new mode", true,
+            { VERSION(LATER, 11, "a"), VERSION(BASE, 1, "a") }, 0, VERSION(LATER, 5, "w"), true },
+        { "a dropped version may lie before the log", false,
+            { VERSION(LATER, 20, "c"), VERSION(BASE, 1, "a") }, 1, VERSION(LATER, 12, "w"), false },
+        { "the log of a dropped version", false,
+            { VERSION(LATER, 20, "c"), VERSION(LATER, 15, "b") }, 0, VERSION(LATER, 12, "w"),
+            false },
+        { "an emptied log would hide the old one", false,
+            { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") }, 1,
+            { .row.seq = 10, .rank = RANK_LATER }, false },
+        { "an empty log is harmless", true, { VERSION(LATER, 11, "b"), VERSION(BASE, 1, "a") }, 0,
+            { .row.seq = 10, .rank = RANK_LATER }, true },
+    };
+
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct log_facts facts = { rows[i].versions, &rows[i].versions[rows[i].taken],
+            COUNT(rows[i].versions), &rows[i].log, rows[i].is_newest_log };
+
+        check_row(recovery_log_fits(&facts) == rows[i].fits, rows[i].reason);
+    }
+}
+
 static const struct test tests[] = {
+    { "a log comes back only beside its database", a_log_comes_back_only_beside_its_database },
     { "a fork is merged only on request", a_fork_is_merged_only_on_request },
     { "a kept row brings no path back", a_kept_row_brings_no_path_back },
     { "later rows outrank the base", later_rows_outrank_the_base },
