@@ -82,7 +82,7 @@ list_page(const struct knowledge known[static PATHS], struct page_limits limits,
     const struct history_query query = { "/", first > 0 ? path_of(first - 1) : "", SCOPE_TREE,
         .at_ns = AT_NS };
     struct history_page pages[BACKUPS_MAX] = {
-        { .span = { .point = { 1, 1, 1, 0 }, .reached_ns = UINT64_MAX },
+        { .span = { .point = { .arrival = 1, .seq = 1, .since_ns = 1 }, .reached_ns = UINT64_MAX },
             .end = end_after(first, limits.backup) }
     };
     struct lost_rows lost = { .at = memory_new(PATHS * sizeof *lost.at),

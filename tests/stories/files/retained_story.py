@@ -328,6 +328,26 @@ def test_a_kill_at_any_step_loses_no_version_and_leaves_no_file_behind(site, ste
     comes_back(site)
 
 
+def test_a_replay_retains_nothing_while_the_backup_was_taking_changes(site):
+    begin(site, settings={"checkpoint_interval_ms": 600_000})
+    site.knarr("backup", "limit", "b1", "1G")  # which waits for a checkpoint
+    import_and_lose(site)
+    site.stop(signal.SIGKILL)
+    site.start()
+    same(stored(site), [])
+
+
+def test_a_removal_that_the_primary_refuses_leaves_no_version(site):
+    begin(site)
+    pause(site)
+    write(site, {"stuck": b"stays"})
+    same(site.stop(), 0)
+    site.server_environment = {"KNARR_FAULT": "call=unlink,rename path=copy/stuck do=EIO"}
+    site.start()
+    site.knarr("rm", URI + "/stuck", code=1)
+    same(stored(site), [])
+
+
 def test_a_replay_mends_what_a_power_cut_has_torn_and_promises_no_lost_file(site):
     begin(site, settings={"checkpoint_interval_ms": 600_000})
     pause(site)
