@@ -16,7 +16,7 @@
 enum { BLOCK_BYTES = 256 << 10, MEMORY_BYTES_MAX = 32 << 20, FREE_PERCENT = 5 };
 
 void
-snapshot_init(struct snapshot *self, struct copy_plan *plan, const char *name)
+sqlite_snapshot_init(struct snapshot *self, struct copy_plan *plan, const char *name)
 {
     *self = (struct snapshot){ .plan = plan };
     for (enum database_part part = 0; part < DATABASE_PARTS; part++) {
@@ -45,7 +45,7 @@ close_copy(struct snapshot_part *part)
 }
 
 void
-snapshot_fini(struct snapshot *self)
+sqlite_snapshot_fini(struct snapshot *self)
 {
     for (struct snapshot_part *part = self->parts; part < self->parts + DATABASE_PARTS; part++) {
         close_live(part);
@@ -233,7 +233,7 @@ has_its_name(const struct snapshot *self)
 }
 
 enum snapshot_outcome
-snapshot_take(struct snapshot *self, bool copies_main)
+sqlite_snapshot_take(struct snapshot *self, bool copies_main)
 {
     struct snapshot_part *main = &self->parts[PART_MAIN];
     struct reading_facts facts = {};
@@ -252,7 +252,7 @@ snapshot_take(struct snapshot *self, bool copies_main)
 }
 
 bool
-snapshot_is_intact(const struct snapshot *self)
+sqlite_snapshot_is_intact(const struct snapshot *self)
 {
     return self->parts[PART_MAIN].is_copied || has_same_stamp(&self->parts[PART_MAIN]);
 }
@@ -266,7 +266,7 @@ files_of(const struct snapshot *self)
 }
 
 enum snapshot_outcome
-snapshot_complete(struct snapshot *self, bool *has_changed)
+sqlite_snapshot_complete(struct snapshot *self, bool *has_changed)
 {
     struct snapshot_part *main = &self->parts[PART_MAIN];
     const enum sqlite_finding finding = sqlite_examine(files_of(self));
@@ -287,7 +287,8 @@ snapshot_complete(struct snapshot *self, bool *has_changed)
 }
 
 bool
-snapshot_open(const struct snapshot *self, enum database_part which, struct local_source *source)
+sqlite_snapshot_open(const struct snapshot *self, enum database_part which,
+    struct local_source *source)
 {
     const struct snapshot_part *part = &self->parts[which];
 

@@ -12,7 +12,7 @@
  *
  * An upload is too slow to fit between two checkpoints, so we copy into files without a name: in memory
  * if they are small, else in $TMPDIR or /var/tmp. But a NAME that has rested needs no copy, because
- * its stamp will show the next write. Check snapshot_is_intact() after you have read that one.
+ * its stamp will show the next write. Check sqlite_snapshot_is_intact() after you have read that one.
  */
 
 #include "base/names/database.h"
@@ -40,14 +40,14 @@ enum snapshot_outcome {
     SNAPSHOT_FAILED,  /* the plan has the error */
 };
 
-void snapshot_init(struct snapshot *, struct copy_plan *, const char *name);
-void snapshot_fini(struct snapshot *);
+void sqlite_snapshot_init(struct snapshot *, struct copy_plan *, const char *name);
+void sqlite_snapshot_fini(struct snapshot *);
 /* Read all parts, in place of an earlier reading. With `copies_main`, NAME gets a copy in any case. */
-enum snapshot_outcome snapshot_take(struct snapshot *, bool copies_main);
+enum snapshot_outcome sqlite_snapshot_take(struct snapshot *, bool copies_main);
 /* Make NAME self-contained (logs.h). Tells whether that has changed it. */
-enum snapshot_outcome snapshot_complete(struct snapshot *, bool *has_changed);
-bool snapshot_is_intact(const struct snapshot *);
+enum snapshot_outcome sqlite_snapshot_complete(struct snapshot *, bool *has_changed);
+bool sqlite_snapshot_is_intact(const struct snapshot *);
 /* Open the content of a part that exists. False: see errno. */
-bool snapshot_open(const struct snapshot *, enum database_part, struct local_source *);
+bool sqlite_snapshot_open(const struct snapshot *, enum database_part, struct local_source *);
 
 #endif

@@ -57,7 +57,7 @@ is_equal(const struct transfer *self, enum database_part part)
         return false;
     if (is_known(self, part))
         return true;
-    if (!snapshot_open(&self->snapshot, part, &source))
+    if (!sqlite_snapshot_open(&self->snapshot, part, &source))
         return false;
     has_hash = source_starts_with(&source, stored->size, stored->hash);
     source_close(&source);
@@ -100,7 +100,7 @@ continues_stored_log(const struct transfer *self)
 static enum snapshot_outcome
 read_and_compare(struct transfer *self, bool copies_main)
 {
-    enum snapshot_outcome outcome = snapshot_take(&self->snapshot, copies_main);
+    enum snapshot_outcome outcome = sqlite_snapshot_take(&self->snapshot, copies_main);
 
     self->is_completed = false;
     for (enum database_part part = 0; part < DATABASE_PARTS && outcome == SNAPSHOT_TAKEN; part++) {
@@ -110,12 +110,12 @@ read_and_compare(struct transfer *self, bool copies_main)
         facts->is_equal = is_equal(self, part);
     }
     if (outcome == SNAPSHOT_TAKEN && !self->facts[PART_MAIN].is_equal)
-        outcome = snapshot_complete(&self->snapshot, &self->is_completed);
+        outcome = sqlite_snapshot_complete(&self->snapshot, &self->is_completed);
     if (outcome != SNAPSHOT_TAKEN)
         return outcome;
     if (self->is_completed)
         self->facts[PART_MAIN].is_equal = continues_stored_log(self) || is_equal(self, PART_MAIN);
-    return snapshot_is_intact(&self->snapshot) ? SNAPSHOT_TAKEN : SNAPSHOT_SPOILED;
+    return sqlite_snapshot_is_intact(&self->snapshot) ? SNAPSHOT_TAKEN : SNAPSHOT_SPOILED;
 }
 
 /*
@@ -216,7 +216,7 @@ confirm_main(void *context)
     struct transfer *self = context;
     struct knarr *knarr = nullptr;
 
-    if (!snapshot_is_intact(&self->snapshot))
+    if (!sqlite_snapshot_is_intact(&self->snapshot))
         return false;
     while (self->steps.at[self->done_steps].action == SQLITE_EMPTY && goes_on(self)) {
         knarr = knarr ? knarr : self->upload->connect(&self->plan->error);
@@ -238,7 +238,7 @@ send_part(struct transfer *self, enum database_part part)
     struct local_source source;
     struct knarr_result result;
 
-    if (!snapshot_open(&self->snapshot, part, &source)) {
+    if (!sqlite_snapshot_open(&self->snapshot, part, &source)) {
         copy_report_errno(self->plan, self->snapshot.parts[part].whole_path, "read");
         return true;
     }
@@ -350,7 +350,7 @@ sqlite_upload(struct sqlite_upload *upload)
     enum sqlite_outcome outcome = SQLITE_UPLOAD_BUSY;
     const uint64_t until_ms = clock_ms() + READING_MS;
 
-    snapshot_init(&self.snapshot, self.plan, upload->name);
+    sqlite_snapshot_init(&self.snapshot, self.plan, upload->name);
     for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         upload->parts[part].item.path = database_path(upload->name, part);
     ask_server(&self);
@@ -369,7 +369,7 @@ sqlite_upload(struct sqlite_upload *upload)
             self.snapshot.parts[PART_MAIN].whole_path);
     for (enum database_part part = 0; part < DATABASE_PARTS; part++)
         copy_item_fini(&self.stored[part]);
-    snapshot_fini(&self.snapshot);
+    sqlite_snapshot_fini(&self.snapshot);
     return outcome;
 }
 
