@@ -143,7 +143,8 @@ note_point(void *found, const struct earlier_backup *backup)
 {
     struct earlier_backup *self = found;
 
-    self->month_ns = backup->month_ns;
+    if (backup->month_ns > 0)
+        self->month_ns = backup->month_ns;
     self->covers |= backup->keep_days > 0 && backup->point_ns > 0;
 }
 

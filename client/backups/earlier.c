@@ -163,7 +163,8 @@ note_months(void *context, const struct earlier_backup *backup)
 {
     struct earlier_months *self = context;
 
-    self->before_ns = backup->month_ns;
+    if (backup->month_ns > 0)
+        self->before_ns = backup->month_ns;
     if (backup->next_ns > 0 && (self->after_ns == 0 || backup->next_ns < self->after_ns))
         self->after_ns = backup->next_ns;
 }

@@ -36,7 +36,7 @@ struct earlier_backup {
      */
     uint64_t keep_days, point_ns, next_ns;
     bool covers;
-    uint64_t month_ns; /* as `before_ns` in struct earlier_months; the same for all backups */
+    uint64_t month_ns; /* as `before_ns` in struct earlier_months; the same wherever it is not 0 */
     uint64_t first_ns; /* its history begins at this time; 0: it has none */
 };
 

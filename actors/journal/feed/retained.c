@@ -4,6 +4,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/notes.h"
 #include "actors/journal/rows/rows.h"
+#include "actors/manifest/thinning.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/place/verification.h"
 #include "base/cleanup.h"
@@ -20,10 +21,10 @@ constexpr size_t BATCH = 256;        /* rows or names; other work may follow eac
 constexpr uint64_t REVIEW_MS = 5000; /* other programs may fill the disk, too */
 constexpr uint64_t FREEING_MS =
     40000; /* btrfs frees the blocks of a file only at its next commit */
-constexpr uint64_t SECOND_NS = 1'000'000'000;
-constexpr uint64_t HOUR_NS = 3600 * SECOND_NS;
 
 static constexpr char HAD_TAKER[] = "retained/had_taker"; /* 1: a backup took all changes */
+/* The time by which versions expire, and the wall clock when it last advanced. */
+static constexpr char USE_NS[] = "retained/use_ns", CLOCK_NS[] = "retained/clock_ns";
 
 void
 retained_open(struct journal *self)
@@ -140,6 +141,10 @@ retained_drop(struct journal *self, const struct catalog_row *row)
 static void
 put_row(struct journal *self, const struct op *op, const struct catalog_row *row)
 {
+    if (retained_is_empty(self)) {
+        catalog_note_number(self->catalog, USE_NS, op_changed_ns(op));
+        catalog_note_number(self->catalog, CLOCK_NS, op_changed_ns(op));
+    }
     delete_row(self, row); /* left by a change that the primary has refused */
     catalog_retained_put(self->catalog,
         &(struct catalog_retained){ .row = *row,
@@ -327,6 +332,19 @@ struct taking {
     bool has_retained;
 };
 
+/* Whoever has given each backup a keep_days of 0 wants nothing to stay. */
+static bool
+wants_versions(const struct conf *conf)
+{
+    const uint64_t receivers = conf_durable_receivers(conf);
+
+    for (unsigned b = 0; b < conf->backup_count; b++)
+        if ((receivers >> b & 1) &&
+            (conf->backups[b].keep_days > 0 || backup_has_worker(&conf->backups[b])))
+            return true;
+    return receivers == 0;
+}
+
 static bool
 is_worth_retaining(const struct taking *taking, const struct catalog_row *row)
 {
@@ -378,7 +396,8 @@ take_rows(struct journal *self, const struct op *op, struct fiber *fiber)
         (op->kind == CHMOD && !op->is_directory);
     struct catalog_row row;
 
-    if (changes_only_file || !may_retain(self) || !touches_folder(self, path))
+    if (changes_only_file || !may_retain(self) || !wants_versions(self->conf) ||
+        !touches_folder(self, path))
         return false;
     struct taking taking = { .journal = self, .op = op };
 
@@ -501,7 +520,7 @@ struct review {
     struct journal *journal;
     struct bytes alarms;
     struct retained_usage excess;
-    uint64_t dropped_bytes;
+    uint64_t dropped_bytes, now_ns;
 };
 
 static bool
@@ -570,13 +589,32 @@ static bool
 drop_if_expired(void *context, const struct catalog_retained *version)
 {
     struct review *self = context;
-    const uint64_t now_ns = clock_wall_ns();
+    const uint64_t now_ns = self->now_ns;
 
     if (retained_has_expired(version->lost_ns, now_ns,
             has_alarm(bytes_view(&self->alarms), version->row.path)))
         retained_drop(self->journal, &version->row);
     /* The later ones are younger, unless the clock was wrong. */
-    return version->lost_ns > now_ns || retained_has_expired(version->lost_ns, now_ns, false);
+    return version->lost_ns > clock_wall_ns() ||
+        retained_has_expired(version->lost_ns, now_ns, false);
+}
+
+/*
+ * Like a backup's time of use, this clock counts a jump or a long pause as less than two days. It starts
+ * anew from the wall clock whenever nothing is retained.
+ *
+ * Test: a_version_goes_after_30_days_and_not_when_the_clock_jumps, in retained_story.py.
+ */
+static uint64_t
+advance_use_ns(struct journal *self)
+{
+    const uint64_t now_ns = clock_wall_ns();
+    const uint64_t use_ns = catalog_number(self->catalog, USE_NS) +
+        thinning_use_between(catalog_number(self->catalog, CLOCK_NS), now_ns);
+
+    catalog_note_number(self->catalog, USE_NS, use_ns);
+    catalog_note_number(self->catalog, CLOCK_NS, now_ns);
+    return MIN(use_ns, now_ns);
 }
 
 static void
@@ -586,7 +624,9 @@ review_all(struct journal *self)
     const uint64_t hour = clock_wall_ns() / HOUR_NS;
 
     if (hour != retained->expiry_hour && !retained_is_empty(self)) {
-        struct review review = { .journal = self, .alarms = folder_alarms_pack(self) };
+        struct review review = { .journal = self,
+            .alarms = folder_alarms_pack(self),
+            .now_ns = advance_use_ns(self) };
 
         catalog_retained_after(self->catalog, 0, drop_if_expired, &review);
         bytes_free(&review.alarms);

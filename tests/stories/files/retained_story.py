@@ -259,18 +259,33 @@ def test_a_forged_row_and_a_damaged_file_give_no_bytes(site):
 # ---- time and space ------------------------------------------------------------------------------
 
 
-def test_a_version_goes_after_30_days(site):
+@pytest.mark.slow
+def test_a_version_goes_after_30_days_and_not_when_the_clock_jumps(site):
+    def serve_at(hours):
+        clocks.start(site, "+%dh" % hours)
+        found = retained(site, "holiday/a.jpg")
+        same(site.stop(), 0)
+        return found
+
     if not clocks.LIBRARIES:
         raise LeftOut("needs libfaketime")
     begin(site)
     pause(site)
     import_and_lose(site)
     same(site.stop(), 0)
-    clocks.start(site, "+29d")
-    same(retained(site, "holiday/a.jpg"), [len(NEW["a.jpg"])])
-    clocks.set_clock(site, "+31d")
+    for hours in 24 * 3650, 0, *range(47, 28 * 24, 47):
+        same(serve_at(hours), [len(NEW["a.jpg"])], hours)
+    serve_at(29 * 24)
+    clocks.start(site, "+%dh" % (29 * 24 + 47))
     until(lambda: stored(site) == [], "the versions have expired")
     same(retained(site, "holiday/a.jpg"), [])
+
+
+def test_nothing_is_retained_if_no_backup_may_keep_versions(site):
+    begin(site, items=[{**keeping(site), "keep_days": 0}])
+    pause(site)
+    import_and_lose(site)
+    assert not os.path.exists(site.path(STORE))
 
 
 @pytest.mark.parametrize("has_alarm", (False, True))
