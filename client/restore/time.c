@@ -4,14 +4,19 @@
  *     the named path                              the time
  *     -----------------------------------------   ---------------------------------------------
  *     is gone                                     the one that `ls --deleted` shows
+ *     is gone, and had a SQLite log               the same, or that of the log's last version
  *     is gone from a folder, but not its copy     just before that accident
  *     is a directory that exists                  none: a folder gets what the primary has
  */
 #include "client/restore/step.h"
 
+#include <sys/param.h>
+
 struct deletion {
     struct restore *restore;
     bool is_heard; /* a backup knows of it */
+    bool is_file;
+    uint64_t at_ns; /* 0: unknown */
 };
 
 /* The changes of the path arrive from the newest one on, until we have its last version. */
@@ -22,10 +27,39 @@ note_last_version(void *deletion, const struct earlier_entry *found)
     struct rollback *rollback = &self->restore->rollback;
 
     self->is_heard |= !found->exists;
-    if (found->exists)
+    self->is_file = found->exists && !found->entry.is_directory;
+    if (!found->exists)
+        self->at_ns = found->since_ns;
+    else
         rollback->time.at_ns =
             earlier_time_of_deleted(rollback->reader, self->restore->options->time, found);
     return !found->exists;
+}
+
+/* Move the time on to the last version that a log got before the deletion. */
+static bool
+note_last_log(void *deletion, const struct earlier_entry *found)
+{
+    const struct deletion *self = deletion;
+    uint64_t *at_ns = &self->restore->rollback.time.at_ns;
+
+    if (!found->exists || (self->at_ns > 0 && found->since_ns >= self->at_ns))
+        return true;
+    *at_ns = MAX(*at_ns, found->since_ns);
+    return false;
+}
+
+/* A database's last commits are in its WAL, which may be much newer than the file itself. */
+static bool
+follow_log(struct deletion *self)
+{
+    const struct restore_options *options = self->restore->options;
+    AUTO_FREE char *log = database_path(options->path, PART_WAL);
+
+    return path_flaw(view_of(log)) ||
+        restore_list_earlier(self->restore,
+            &(struct earlier_listing){ options->time, log, SCOPE_PATH, note_last_log,
+                .context = self, .rows = ROWS_ALL });
 }
 
 /* Choose the time at which the named path was last complete. False: a backup should know a later one. */
@@ -36,7 +70,8 @@ choose_before_deletion(struct restore *self)
     struct earlier_listing listing = { self->options->time, self->options->path, SCOPE_PATH,
         note_last_version, .context = &deletion, .rows = ROWS_ALL };
 
-    return restore_list_earlier(self, &listing) && (deletion.is_heard || !listing.is_uncertain);
+    return restore_list_earlier(self, &listing) && (!deletion.is_file || follow_log(&deletion)) &&
+        (deletion.is_heard || !listing.is_uncertain);
 }
 
 /*

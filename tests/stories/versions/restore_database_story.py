@@ -195,3 +195,17 @@ def test_other_files_with_such_names_are_ordinary_files(site):
     restore(site, source(site), "--at", before)
     restore(site, source(site), "--at", before, "--overwrite")
     same(tree(source(site)), {b"notes": b"first", b"notes-journal": b"diary", b"dream-journal": b"dreams", b"notes-wal": b"later"})
+
+
+def test_a_deleted_database_comes_back_with_its_last_log(site):
+    site.configure([keeping(site)])
+    site.start()
+    for script, names in (FILL, ["db", "db-wal"]), ("DELETE FROM t WHERE id > 7", ["db-wal"]):
+        run_program(site, script)
+        for name in names:
+            site.knarr("put", source(site, "app/" + name), "app/" + name, "--wait")
+    for name in "db", "db-wal":
+        site.knarr("rm", "app/" + name, "--wait")
+    site.in_sync()
+    site.knarr("restore", "app/db")
+    same(rows(site, "data/viking/default/resources"), 7)
