@@ -8,6 +8,7 @@
  * row that needs it. These functions only read, so a preview needs no running backup.
  */
 #include "actors/manifest/history.h"
+#include "conf/retention.h"
 
 struct prune_scope {
     const char *path; /* with all paths below; "": all paths */
@@ -17,7 +18,16 @@ struct prune_scope {
      * this time of use, which no wrong clock can stretch over the year. 0: `before_ns` counts.
      */
     uint64_t last_arrival, last_use_ns;
+    /* From prune_add_expiry(): rows that have ended by this time of use count, too. 0: none. */
+    uint64_t expired_use_ns;
+    struct bytes spared; /* except for the rows of the points with these arrivals */
 };
+
+/*
+ * For the preview of a prune that puts the settings in force: if they are lower than the manifest's,
+ * widen the scope by the versions that would then expire. Free `spared` afterwards.
+ */
+void prune_add_expiry(struct manifest *, struct prune_scope *, struct keep_settings);
 
 /* True if the scope has this path and this time. Pure. */
 bool prune_reaches(const struct prune_scope *, struct view path, uint64_t time_ns);

@@ -28,6 +28,7 @@ struct reader {
     struct blocking place;
     struct manifest manifest;
     const char *path; /* of the prune */
+    struct keep_settings settings;
 };
 
 /* False: the failure is printed. Close the reader in either case. */
@@ -40,7 +41,9 @@ reader_open(struct reader *self, const struct conf_backend *backup, const char *
     struct marker marker;
     struct report report;
 
-    *self = (struct reader){ .place.kind = backend_kind_find("local"), .path = path };
+    *self = (struct reader){ .place.kind = backend_kind_find("local"),
+        .path = path,
+        .settings = { backup->keep_days, backup->keep_months } };
     if (self->place.kind->open(&self->place.backend, &args, &report) == DONE &&
         marker_read(self->place.kind, self->place.backend, backup->place, &marker, &report) ==
             DONE &&
@@ -81,10 +84,14 @@ static bool
 measure_row(void *context, uint64_t before_ns, struct prune_row *row)
 {
     struct reader *reader = context;
-    const struct prune_scope scope = { reader->path, .before_ns = before_ns };
+    const struct keep_settings set = reader->settings;
+    struct prune_scope scope = { reader->path, .before_ns = before_ns };
 
+    if (prune_applies_settings(&scope, set.days, set.months, clock_wall_ns()))
+        prune_add_expiry(&reader->manifest, &scope, set);
     row->bytes = prune_measure(&reader->manifest, &scope, ARRIVAL_MAX, NULL);
     prune_describe_losses(&reader->manifest, &scope, NULL, row->losses);
+    bytes_free(&scope.spared);
     return true;
 }
 

@@ -45,8 +45,16 @@ prune_applies_settings(const struct prune_scope *scope, uint64_t keep_days, uint
 static enum outcome
 measure_versions(struct job *job, struct prune *prune, struct report *report)
 {
-    prune->bytes = prune_measure(&job->backup->manifest, &prune->scope, ARRIVAL_MAX, job->fiber);
-    prune_describe_losses(&job->backup->manifest, &prune->scope, job->fiber, report->text);
+    struct manifest *manifest = &job->backup->manifest;
+    const struct backend_args *set = &job->backup->args.backend;
+    struct prune_scope scope = prune->scope;
+
+    if (prune_applies_settings(&scope, set->keep_days, set->keep_months, clock_wall_ns()))
+        prune_add_expiry(manifest, &scope,
+            (struct keep_settings){ set->keep_days, set->keep_months });
+    prune->bytes = prune_measure(manifest, &scope, ARRIVAL_MAX, job->fiber);
+    prune_describe_losses(manifest, &scope, job->fiber, report->text);
+    bytes_free(&scope.spared);
     return DONE;
 }
 
@@ -287,7 +295,7 @@ prune_oldest_month(struct job *job)
     AUTO_FREE struct prune *prune = memory_new(sizeof *prune + 1);
 
     prune->scope = (struct prune_scope){ prune->path, MIN(first.since_ns, head->clock_ns),
-        first.arrival, r.now_ns - r.keep_ns };
+        .last_arrival = first.arrival, .last_use_ns = r.now_ns - r.keep_ns };
     head->given_up_ns = r.now_ns;
     head->shortened_ns = prune->scope.before_ns;
     head->complete_ns = MAX(head->complete_ns, MIN(head->shortened_ns, head->clock_ns - r.keep_ns));

@@ -138,14 +138,30 @@ def test_the_prune_that_applies_fewer_days_leaves_the_months(site):
     write(site, JANUARY)
     days.go_to("02-03")
     write(site, {b"note": b"between" + b"!" * 10})
+    write(site, {b"brief": b"brief"})
     days.go_to("02-05")
     write(site, FEBRUARY)
+    site.knarr("rm", "home/brief", "home/album/1")
     days.go_to("02-10")
     site.knarr("config", "set", "backup.b.keep_days", "2")
     advice = until(lambda: re.search(r"knarr (backup prune b --versions-before \d+d)", site.knarr("status")), "the advice")
+    has(site.run(*advice[1].split()).stdout.decode().splitlines()[1], "1 file would be gone altogether")
     site.knarr(*advice[1].split(), "--yes")
     await_thinning(site, 17)
+    assert list(deleted(site, "home")) == ["home/album/1"]
     assert state(site, "02-04", "january")[0] == JANUARY
+
+
+@pytest.mark.slow
+def test_the_preview_counts_the_months_that_a_lower_setting_ends(site):
+    site.configure([disk(site)])
+    site.shared_environment = clocks.fake_clock_environment(site) if clocks.LIBRARIES else {}
+    days = two_months(site)
+    days.go_to("03-31")
+    days.go_to("04-02")
+    site.knarr("config", "set", "backup.b.keep_months", "1")
+    advice = until(lambda: re.search(r"knarr (backup prune b --versions-before \d+d)", site.knarr("status")), "the advice")
+    has(site.run(*advice[1].split()).stdout.decode().splitlines()[1], "2 files would be gone altogether, and so would 2 monthly")
 
 
 @pytest.mark.slow
