@@ -1,8 +1,10 @@
 #include "client/backups/earlier.h"
 
+#include "base/cleanup.h"
 #include "base/content_hash.h"
 #include "base/hex.h"
 #include "base/memory.h"
+#include "base/names/database.h"
 #include "base/names/uri.h"
 #include "client/pages.h"
 
@@ -158,10 +160,15 @@ earlier_list(struct knarr *session, struct earlier_listing *listing, struct knar
     return result->outcome;
 }
 
+struct month_search {
+    struct earlier_months months;
+    bool is_file, is_unsure;
+};
+
 static void
 note_months(void *context, const struct earlier_backup *backup)
 {
-    struct earlier_months *self = context;
+    struct earlier_months *self = &((struct month_search *) context)->months;
 
     if (backup->month_ns > 0)
         self->before_ns = backup->month_ns;
@@ -170,22 +177,47 @@ note_months(void *context, const struct earlier_backup *backup)
 }
 
 static bool
-note_certain_file(void *months, const struct earlier_entry *found)
+note_certainty(void *context, const struct earlier_entry *found)
 {
-    if (found->exists && !found->entry.is_directory && !found->is_unsure)
-        *(struct earlier_months *) months = (struct earlier_months){};
+    struct month_search *self = context;
+
+    self->is_file |= found->exists && !found->entry.is_directory;
+    self->is_unsure |= found->is_unsure;
     return true;
+}
+
+/* A database counts as one file with its logs, so a doubt about one part is a doubt about all. */
+static bool
+has_unsure_part(struct knarr *session, struct earlier_time time, const char *file,
+    struct knarr_result *result)
+{
+    AUTO_FREE char *name = database_of_log(file);
+    struct month_search found = {};
+
+    for (enum database_part part = 0;
+         part < DATABASE_PARTS && !found.is_unsure && result->outcome == KNARR_DONE; part++) {
+        AUTO_FREE char *path = database_path(name ? name : file, part);
+
+        if (path_flaw(view_of(path)))
+            continue;
+        knarr_result_clear(result);
+        earlier_list(session,
+            &(struct earlier_listing){ time, path, SCOPE_PATH, note_certainty, .context = &found },
+            result);
+    }
+    return found.is_unsure;
 }
 
 struct earlier_months
 earlier_find_months(struct knarr *session, struct earlier_time time, const char *file,
     struct knarr_result *result)
 {
-    struct earlier_months found = {};
+    struct month_search found = {};
     struct earlier_listing listing = { { time.at_ns, .backup = time.backup }, file ? file : "/",
-        SCOPE_PATH, note_certain_file, note_months, .context = &found };
+        SCOPE_PATH, note_certainty, note_months, .context = &found };
 
-    return earlier_list(session, &listing, result) == KNARR_DONE && found.before_ns > 0
-        ? found
-        : (struct earlier_months){};
+    if (earlier_list(session, &listing, result) != KNARR_DONE || found.months.before_ns == 0 ||
+        (file && found.is_file && !has_unsure_part(session, listing.time, file, result)))
+        return (struct earlier_months){};
+    return found.months;
 }

@@ -96,7 +96,7 @@ struct earlier_months {
         after_ns; /* of the two points around a time; 0: it lies between no such two */
 };
 
-/* Find these points. With a `file`, which may be NULL, there are none if its version of the time is certain. */
+/* Find these points. There are none if `file`, which may be NULL, and its SQLite logs are certain then. */
 struct earlier_months earlier_find_months(struct knarr *, struct earlier_time, const char *file,
     struct knarr_result *);
 

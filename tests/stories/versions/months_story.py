@@ -165,6 +165,22 @@ def test_the_preview_counts_the_months_that_a_lower_setting_ends(site):
 
 
 @pytest.mark.slow
+def test_a_database_whose_log_is_not_kept_for_that_time_lies_between_two_months(site):
+    site.configure([disk(site)])
+    days = Calendar(site)
+    for day, files in (("02-03", {b"db": b"SQLite format 3\0january", b"db-wal": b"january"}),
+                       ("02-10", {b"db": b"SQLite format 3\0february", b"db-wal": b"early"}),
+                       ("03-02", {b"db-wal": b"late"}),
+                       ("03-07", {b"db-wal": b"march"})):
+        write(site, files)
+        days.go_to(day)
+    until(lambda: site.write("clock", "now", "--wait") is not None and len(versions(site, "home/db-wal")) == 3, "the early log has expired")
+    has(site.refused("restore", "home/db", "--at", at("02-05"), "--overwrite"), "nothing was changed", "--at 2025-01-31", "--at 2025-02-28")
+    site.knarr("restore", "home/db", "--at", at("02-15"), "--overwrite")
+    assert site.knarr("cat", "home/db-wal") == "late"
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["encrypted", "redirected"])
 def test_a_month_has_all_kinds_of_files(site, kind):
     if kind == "encrypted":
