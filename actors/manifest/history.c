@@ -21,10 +21,20 @@ history_point_has(uint64_t arrival, const struct message_item *row)
         (row->origin.length == 0 || arrival < row->end_arrival);
 }
 
+/*
+ * A point remains a month when keep_days is raised, because the versions around it do not come back.
+ * No retention is shorter than a day, so a later `complete_ns` is not the work of an expiry.
+ *
+ * Test: more_days_hide_no_month, in months_story.py.
+ */
 bool
 history_is_month(const struct message_item *point, const struct message_segment *head)
 {
-    return head->keep_months > 0 && point->end_use_ns + head->keep_days * DAY_NS <= head->use_ns;
+    const bool is_past_retention = point->end_use_ns + head->keep_days * DAY_NS <= head->use_ns;
+    const bool is_past_expiry =
+        point->since_ns < head->complete_ns && head->complete_ns + DAY_NS <= head->clock_ns;
+
+    return head->keep_months > 0 && (is_past_retention || is_past_expiry);
 }
 
 bool

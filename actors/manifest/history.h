@@ -36,7 +36,7 @@ const char *history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES]);
 /* True if the point with this arrival has the present or old row. No point has a tombstone. */
 bool history_point_has(uint64_t arrival, const struct message_item *row);
 
-/* True if the kept point has outlasted keep_days in a history with months. */
+/* True if the kept point has outlasted keep_days, or an earlier value of it, in a history with months. */
 bool history_is_month(const struct message_item *point, const struct message_segment *head);
 
 /*

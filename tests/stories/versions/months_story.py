@@ -165,6 +165,16 @@ def test_the_preview_counts_the_months_that_a_lower_setting_ends(site):
 
 
 @pytest.mark.slow
+def test_more_days_hide_no_month(site):
+    site.configure([disk(site)])
+    two_months(site)
+    site.knarr("config", "set", "backup.b.keep_days", "90")
+    until(lambda: site.write("clock", "now", "--wait") is not None and "kept for 90 days" in site.knarr("status"), "the new setting")
+    assert state(site, "01-31", "exact") == (JANUARY, "")
+    assert state(site, "03-01", "between")[0] == FEBRUARY
+
+
+@pytest.mark.slow
 def test_a_database_whose_log_is_not_kept_for_that_time_lies_between_two_months(site):
     site.configure([disk(site)])
     days = Calendar(site)
