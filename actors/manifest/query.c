@@ -66,6 +66,9 @@ add_point(struct history_span *span, const struct message_segment *head, struct 
 
     if (span->first_ns == 0 || usable_ns < span->first_ns)
         span->first_ns = usable_ns;
+    if (point.since_ns > at_ns &&
+        (span->nearest.arrival == 0 || point.since_ns < span->nearest.since_ns))
+        span->nearest = point;
     if (point.since_ns <= at_ns && point.since_ns >= span->point.since_ns) {
         span->point = point;
         span->next_point = (struct history_point){ .arrival = 0 };
@@ -124,6 +127,25 @@ history_last_point(struct manifest *manifest, uint64_t at_ns)
     return points_around(manifest, at_ns, /* is_of_snapshot: */ false).point;
 }
 
+/*
+ * A month was the primary's state for an instant at least, but never beyond the date of another point:
+ *
+ *     1. On 2 September, the clock jumps ten years ahead, and a change ends the point at that date.
+ *     2. The clock is corrected. The point stays as a month, and the rest of September expires.
+ *     3. A reader would get it as the exact state of 15 September.
+ *
+ * Test: a_clock_that_has_jumped_makes_no_month_pass_for_a_later_state, in months_story.py.
+ */
+static void
+bound_month(struct history_span *span)
+{
+    const bool has_false_end =
+        span->nearest.arrival > 0 && span->nearest.since_ns < span->point.end_ns;
+
+    span->point.end_ns = MAX(has_false_end ? 0 : span->point.end_ns, span->point.since_ns + 1);
+    span->next_point = span->nearest;
+}
+
 static struct history_span
 span_at(const struct history *self, const struct history_query *query)
 {
@@ -133,8 +155,8 @@ span_at(const struct history *self, const struct history_query *query)
         points_around(self->manifest, at_ns, path_is_in_snapshot(view_of(query->path)));
     const bool is_month = span.point.is_month && head->series != 0;
 
-    if (is_month) /* it was the primary's state for an instant at least */
-        span.point.end_ns = MAX(span.point.end_ns, span.point.since_ns + 1);
+    if (is_month)
+        bound_month(&span);
     span.reached_ns = MAX(span.next_point.since_ns, MAX(span.point.since_ns, span.point.end_ns));
     if (is_month && (query->is_consistent || at_ns < span.point.end_ns))
         return span;

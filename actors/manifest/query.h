@@ -41,7 +41,8 @@ struct history_span {
     struct history_point point,
         next_point;      /* the newest up to the time; the first after the time */
     uint64_t reached_ns; /* the backup had all rows at this time. A caller may know a later time */
-    uint64_t month_ns, first_ns; /* as in PAST_BACKUP. With `month_ns`, there is no `point` */
+    uint64_t month_ns, first_ns;  /* as in PAST_BACKUP. With `month_ns`, there is no `point` */
+    struct history_point nearest; /* by its date: differs from `next_point` after a wrong clock */
 };
 
 struct history_page {

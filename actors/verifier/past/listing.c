@@ -119,11 +119,11 @@ take_page(struct past_listing *self, size_t index, struct view answer)
     if (m->end.length > 0 && !is_ahead(&self->query, m->end))
         return false;
     self->spans[index] = *m;
-    page->span = (struct history_span){
-        { m->point_arrival, m->point_seq, m->point_ns, .end_ns = m->point_end_ns },
+    page->span = (struct history_span){ { m->point_arrival, m->point_seq, m->point_ns,
+                                            .end_ns = m->point_end_ns },
         { .arrival = m->next_arrival, .seq = m->next_seq },
-        reached_ns(self, self->histories->backups[index].route.backup, m), m->month_ns, m->first_ns
-    };
+        reached_ns(self, self->histories->backups[index].route.backup, m), m->month_ns,
+        .first_ns = m->first_ns };
     page->end = m->end.length > 0 ? view_dup(m->end) : NULL;
     bytes_add(&page->rows, answer);
     return true;

@@ -165,6 +165,26 @@ def test_the_preview_counts_the_months_that_a_lower_setting_ends(site):
 
 
 @pytest.mark.slow
+def test_a_clock_that_has_jumped_makes_no_month_pass_for_a_later_state(site):
+    site.configure([disk(site)])
+    days = Calendar(site)
+    write(site, JANUARY)
+    days.go_to("02-02")
+    for offset in days.offset + 3650 * DAY, days.offset + 3651 * DAY, days.offset:
+        clocks.set_clock(site, "%+d" % offset)
+        site.write("clock", "jumps", "--wait")
+        site.in_sync()
+    days.go_to("02-04")
+    write(site, {b"note": b"between" + b"!" * 10})
+    days.go_to("02-20")
+    write(site, FEBRUARY)
+    days.go_to("03-05")
+    await_thinning(site, 17)
+    for words in ("ls", "home"), ("cat", "home/note"):
+        has(site.run(*words, "--at", at("02-15")).stderr.decode(), "only the ends of the months", "next one is from 2025-02-28")
+
+
+@pytest.mark.slow
 def test_more_days_hide_no_month(site):
     site.configure([disk(site)])
     two_months(site)
