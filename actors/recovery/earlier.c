@@ -14,6 +14,7 @@
 #include "actors/encryption/form.h"
 #include "actors/encryption/mac.h"
 #include "actors/past/past.h"
+#include "base/cleanup.h"
 #include "base/names/database.h"
 #include "base/names/moment.h"
 #include "base/text_set.h"
@@ -267,6 +268,21 @@ refuse_without_versions(const struct earlier *self, struct report *report)
                          : "no backup that was seen keeps versions");
 }
 
+/* Return a clause on the heap that says where the history begins, if that is after the time; or "". */
+static char *
+describe_beginning(const struct earlier *self)
+{
+    uint64_t first_ns = UINT64_MAX;
+    char time[MOMENT_BYTES];
+
+    for (size_t i = 0; i < self->count; i++)
+        if (self->pages[i].span.first_ns > 0)
+            first_ns = MIN(first_ns, self->pages[i].span.first_ns);
+    if (first_ns == UINT64_MAX || first_ns <= self->time.at_ns)
+        return memory_print("%s", "");
+    return memory_print("; the history begins at %s", moment_print_second(first_ns, time));
+}
+
 /* Record the point that the rows start from, and warn if the history does not cover the time. */
 static enum outcome
 conclude(struct earlier *self, struct report *report)
@@ -274,6 +290,7 @@ conclude(struct earlier *self, struct report *report)
     struct recovery_run *run = self->run;
     const struct history_query query = query_of(&self->time, "/", SCOPE_TREE);
     const size_t base = past_base(self->pages, self->count);
+    AUTO_FREE char *beginning = describe_beginning(self);
     char time[MOMENT_BYTES], since[MOMENT_BYTES];
 
     for (size_t i = 0; i < self->count; i++)
@@ -287,10 +304,10 @@ conclude(struct earlier *self, struct report *report)
         return refuse_without_versions(self, report);
     if (self->row_count == 0)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
-            "nothing can be recovered: the backups that were seen have no %s of %s",
-            query.is_consistent ? "recovery point with a file" : "file", time);
+            "nothing can be recovered: the backups that were seen have no %s of %s%s",
+            query.is_consistent ? "recovery point with a file" : "file", time, beginning);
     if (base == self->count) {
-        summary_warn(run, "no backup's history covers %s", time);
+        summary_warn(run, "no backup's history covers %s%s", time, beginning);
     } else {
         run->point = self->pages[base].span.point;
         if (!past_is_covered(self->pages, self->count, &query))

@@ -115,6 +115,7 @@ def test_every_command_reaches_the_ends_of_the_months(site):
 
     assert site.stop() == 0
     lose_primary(site, catalog=True)
+    has(site.refused("recover", "--at", at("01-02"), "--consistent"), "the history begins at 2025-01-31")
     has(site.knarr("recover", "--at", at("02-05")), "as of 2025-01-31", "the next one is from 2025-02-28")
     assert tree(site.path("data/viking/default/resources/home")) == JANUARY
 
