@@ -42,6 +42,8 @@ class Calendar:
             self.offset += DAY
             clocks.set_clock(self.site, "%+d" % self.offset)
             self.site.write("clock", str(left), "--wait")
+            if time.gmtime(time.time() + self.offset + DAY).tm_mday == 1:  # or else the month may end with an earlier point
+                self.site.in_sync()
         self.site.in_sync()
 
 
