@@ -61,10 +61,12 @@ def write(site, files):
             site.knarr("put", "-", "home/" + name.decode(), stdin=content)
 
 
-def await_thinning(site, *gone):
+def await_thinning(site, *gone, name="note"):
+    """The file "clock" has a version for each day, which stays as long as that day's point."""
     def is_thinned():
         site.write("clock", "now", "--wait")
-        return not set(gone) & {version["size"] for version in versions(site, "home/note")}
+        has_days = any("2025-02-11" < version["since"] < "2025-02-28" for version in versions(site, "clock"))
+        return not has_days and not set(gone) & {version["size"] for version in versions(site, "home/" + name)}
 
     until(is_thinned, "the versions in between have expired")
 
@@ -160,8 +162,7 @@ def test_the_preview_counts_the_months_that_a_lower_setting_ends(site):
     site.configure([disk(site)])
     site.shared_environment = clocks.fake_clock_environment(site) if clocks.LIBRARIES else {}
     days = two_months(site)
-    days.go_to("03-31")
-    days.go_to("04-02")
+    days.go_to("04-05")
     site.knarr("config", "set", "backup.b.keep_months", "1")
     advice = until(lambda: re.search(r"knarr (backup prune b --versions-before \d+d)", site.knarr("status")), "the advice")
     has(site.run(*advice[1].split()).stdout.decode().splitlines()[1], "2 files would be gone altogether, and so would 2 monthly")
@@ -202,12 +203,12 @@ def test_a_database_whose_log_is_not_kept_for_that_time_lies_between_two_months(
     site.configure([disk(site)])
     days = Calendar(site)
     for day, files in (("02-03", {b"db": b"SQLite format 3\0january", b"db-wal": b"january"}),
-                       ("02-10", {b"db": b"SQLite format 3\0february", b"db-wal": b"early"}),
+                       ("02-10", {b"db": b"SQLite format 3\0february", b"db-wal": b"too early"}),
                        ("03-02", {b"db-wal": b"late"}),
                        ("03-07", {b"db-wal": b"march"})):
         write(site, files)
         days.go_to(day)
-    until(lambda: site.write("clock", "now", "--wait") is not None and len(versions(site, "home/db-wal")) == 3, "the early log has expired")
+    await_thinning(site, 9, name="db-wal")
     has(site.refused("restore", "home/db", "--at", at("02-05"), "--overwrite"), "nothing was changed", "--at 2025-01-31", "--at 2025-02-28")
     site.knarr("restore", "home/db", "--at", at("02-15"), "--overwrite")
     assert site.knarr("cat", "home/db-wal") == "late"
