@@ -97,6 +97,25 @@ has_missed_tombstones(const struct history *self, const struct history_span *spa
         marker_lacks_tombstones(self->marker, span->point.seq, next_seq);
 }
 
+/*
+ * Return true if the point answers even though the history around it is incomplete. That may begin
+ * before its own retention has ended:
+ *
+ *     1. A backup lags from 31 October until 10 November, so October's point stays in force.
+ *     2. On 2 December, a version from 2 November expires, which moves `complete_ns` past that point.
+ *     3. Until 10 December, a reader would get no state at all for the end of October.
+ *
+ * Test: a_month_that_has_ended_late_is_offered_all_the_time, in query_test.c.
+ */
+static bool
+is_whole_month(const struct message_item *point, const struct message_segment *head)
+{
+    const bool is_overtaken = head->keep_months > 0 && point->since_ns < head->complete_ns &&
+        point->since_ns + head->keep_days * DAY_NS <= head->clock_ns;
+
+    return (history_is_month(point, head) || is_overtaken) && point->since_ns >= head->months_ns;
+}
+
 static struct history_span
 points_around(struct manifest *manifest, uint64_t at_ns, bool is_of_snapshot)
 {
@@ -110,7 +129,7 @@ points_around(struct manifest *manifest, uint64_t at_ns, bool is_of_snapshot)
             if (!is_of_snapshot || thinning_keeps_snapshot(kept->period_ns))
                 add_point(&span, head,
                     (struct history_point){ kept->arrival, kept->seq, kept->since_ns, kept->end_ns,
-                        history_is_month(kept, head) && kept->since_ns >= head->months_ns },
+                        is_whole_month(kept, head) },
                     at_ns);
     item_pages_fini(&pages);
     if (head->point_arrival > 0)
@@ -121,10 +140,37 @@ points_around(struct manifest *manifest, uint64_t at_ns, bool is_of_snapshot)
     return span;
 }
 
+/*
+ * A prune forgets all points that have arrived before the result. If we went by the date alone:
+ *
+ *     1. A machine starts with its clock in 1970, and the backup keeps a point with that date.
+ *     2. The operator prunes what is older than a year, which should be nothing.
+ *     3. The point from 1970 is the newest up to that time, and takes all earlier months with it.
+ *
+ * Test: a_point_from_a_clock_that_was_behind_lets_no_prune_take_later_months, in
+ * backup_months_test.c.
+ */
 struct history_point
 history_last_point(struct manifest *manifest, uint64_t at_ns)
 {
-    return points_around(manifest, at_ns, /* is_of_snapshot: */ false).point;
+    const struct message_segment *head = &manifest->head;
+    struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
+    const struct message_item *kept = &pages.item.row;
+    struct history_point last = { .arrival = 0 };
+    bool has_later = false;
+
+    while (!has_later && manifest_next_page(manifest, &pages))
+        while (!has_later && item_pages_next(&pages)) {
+            if (kept->since_ns <= at_ns)
+                last = (struct history_point){ kept->arrival, kept->seq, kept->since_ns,
+                    .end_ns = kept->end_ns };
+            has_later = at_ns < kept->since_ns && kept->since_ns <= head->clock_ns;
+        }
+    item_pages_fini(&pages);
+    if (has_later || head->point_arrival == 0 || head->point_ns > at_ns)
+        return last;
+    return (struct history_point){ head->point_arrival, head->point_seq, head->point_ns,
+        .end_ns = head->point_end_ns };
 }
 
 /*

@@ -33,7 +33,7 @@ struct history_point {
     uint64_t arrival; /* 0: no such point */
     uint64_t seq, since_ns;
     uint64_t end_ns; /* the primary had no further change before this time; 0: unknown */
-    bool is_month;   /* it has outlasted keep_days, and still has all its rows */
+    bool is_month;   /* it is older than keep_days, and still has all its rows */
 };
 
 /* How a backup's history lies around the time. */
@@ -75,7 +75,10 @@ bool history_query_skip_tree(const struct history_query *, char path[PATH_BYTES_
 /* True if the rows are one change of a path, perhaps in two forms or from two backups. */
 bool history_is_same_change(const struct message_item *, const struct message_item *);
 
-/* Return the newest kept point up to the time, even if some of its rows may be gone. */
+/*
+ * Return the last kept point before the first one that dates from after the time, even if some of its
+ * rows may be gone. A date in the future is wrong, and does not end the search.
+ */
 struct history_point history_last_point(struct manifest *, uint64_t at_ns);
 
 /* Fill a zeroed or used page. */

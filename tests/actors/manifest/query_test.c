@@ -501,7 +501,31 @@ a_month_answers_for_its_own_state_and_is_named_for_later_times(void)
     history_page_fini(&page);
 }
 
+/* The point was in force until today, and versions that came after it have expired. */
+static void
+a_month_that_has_ended_late_is_offered_all_the_time(void)
+{
+    const struct history_query query = { "/", .at_ns = 150 };
+    struct history_page page = {};
+
+    begin();
+    put_point(100, 120, 5 * DAY_NS);
+    manifest.head = (struct message_segment){ .series = 1,
+        .keep_days = 1,
+        .keep_months = 12,
+        .complete_ns = 250,
+        .clock_ns = 5 * DAY_NS,
+        .use_ns = 5 * DAY_NS,
+        .point_arrival = 400,
+        .point_ns = 5 * DAY_NS };
+    history_page(&history, &query, &page);
+    check(past_month_ns(&page, 1, &query) == 100 && page.span.first_ns == 100);
+    history_page_fini(&page);
+}
+
 static const struct test tests[] = {
+    { "a month that has ended late is offered all the time",
+        a_month_that_has_ended_late_is_offered_all_the_time },
     { "a month answers for its own state, and is named for later times",
         a_month_answers_for_its_own_state_and_is_named_for_later_times },
     { "a late row with a new key hides no thinned version",
