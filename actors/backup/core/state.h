@@ -175,6 +175,7 @@ struct expiry {
     uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
     uint64_t freed_bytes;   /* since the last line in the log */
     bool wants_room;        /* a change has found no space since the last reviews */
+    bool may_end_point;     /* the point in force may expire: see prune_point_in_force() */
     bool has_adopted;       /* priors_adopt_unlisted() has succeeded in this session */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */
 };

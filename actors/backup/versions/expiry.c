@@ -7,7 +7,7 @@
  *
  * A full place thins its busy files at once, and may have to give its recovery point up for that.
  * It frees no other version within its retention period, and none that an alarm's undo needs. Only
- * prune.c gives a month up early.
+ * prune.c gives a month up early, or lets the point in force expire in a history with months.
  * Content that a renamed or failed file may need stays even with a retention of zero.
  */
 #include "actors/backup/versions/versions.h"
@@ -21,7 +21,7 @@
 
 #include <sys/param.h>
 
-enum { TURN_ITEMS = 64 };
+enum { TURN_ITEMS = 64, TWINS_MAX = 4 };
 
 #define NEVER_NS ((uint64_t) INT64_MAX)
 
@@ -300,6 +300,24 @@ is_in_force(const struct message_segment *head, const struct message_item *row)
 }
 
 /*
+ * Return true if the point in force has the row, or the one that a crash would bring back. Either
+ * may become a month's end, and so waits for its turn behind the earlier months. Otherwise:
+ *
+ *     1. The place is full from 28 November until January, and reaches no new point.
+ *     2. The old rows of its last point expire, so we give that point up, and November has none.
+ *     3. If no segment has said so, a crash brings the point back, and a scan misses its content.
+ *
+ * Invariant V2 in versions.h: no version goes early.
+ * Test: the scene unsaved_end_of_a_month.
+ */
+static bool
+may_become_month(const struct backup *self, const struct message_item *row)
+{
+    return self->manifest.head.keep_months > 0 && !self->expiry.may_end_point &&
+        (is_in_force(&self->manifest.head, row) || is_in_force(&self->point.saved, row));
+}
+
+/*
  * Return true if the path's present row is under way, or waits for another attempt. An old row of
  * that path must stay even if we find no content for it:
  *
@@ -426,6 +444,8 @@ version_until_ns(struct backup *self, const struct retention *r, const char *pat
         return next_review_ns(r);
     }
     until_ns = MIN(thinning_of_version(r, &facts), may_change ? next_review_ns(r) : NEVER_NS);
+    if (until_ns <= r->now_ns && may_become_month(self, &old->row))
+        return r->now_ns + DAY_NS;
     return until_ns > r->now_ns ? until_ns : review_points_of(self, r, &old->row);
 }
 
@@ -495,6 +515,14 @@ review_row(struct backup *self, const struct retention *r, const struct item *ol
 
 /* ---- content -------------------------------------------------------------------------------- */
 
+static bool
+has_shared_name(const struct item *prior)
+{
+    char name[PRIOR_PATH_BYTES];
+
+    return strcmp(prior->path, prior_path(prior->copy.hash, name)) == 0;
+}
+
 /*
  * Return true if an old row needs the content. The file whose name is just the hash serves all rows
  * with that hash, even later ones, whose claim a crash may have lost. Any other file serves only
@@ -503,8 +531,7 @@ review_row(struct backup *self, const struct retention *r, const struct item *ol
 bool
 expiry_is_needed_by_row(struct manifest *manifest, const struct item *prior)
 {
-    char name[PRIOR_PATH_BYTES];
-    const bool is_shared = strcmp(prior->path, prior_path(prior->copy.hash, name)) == 0;
+    const bool is_shared = has_shared_name(prior);
     struct item old = { .path = NULL };
     const bool is_needed = (history_row_with(manifest, prior->copy.hash, 0, &old) &&
                                (is_shared || old.row.arrival <= prior->row.end_arrival)) ||
@@ -534,6 +561,35 @@ latest_use_ns(const struct message_segment *head, const struct message_item *old
 }
 
 /*
+ * Return true if another file can serve all rows of this missing one. Without this function:
+ *
+ *     1. A version expires, and we free its content. We crash before a segment has said so.
+ *     2. Before the review is repeated, a file with the same content is replaced or renamed.
+ *     3. Its old row takes the item for its own, perhaps for a year, and a scan reports damage.
+ *
+ * Invariant V3 in versions.h: only real damage is reported.
+ * Test: a_scan_does_not_miss_a_freed_prior_that_a_later_version_has_claimed, in
+ * backup_months_test.c.
+ */
+static bool
+has_twin(struct backup *self, const struct item *prior, const struct message_item *old)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item twin = { .path = NULL };
+    bool is_found = false;
+
+    history_sample_content(&self->manifest, old, TWINS_MAX, &found);
+    for (struct view rest = bytes_view(&found); !is_found && item_next(&rest, &twin);)
+        is_found = strcmp(twin.path, prior->path) != 0 && !job_of_path(self, twin.path) &&
+            (!item_is_history(&twin) || has_shared_name(&twin)) &&
+            copy_has(&twin.copy, content_hash_view(prior->copy.hash)) &&
+            (prior->copy.chain == 0 || twin.copy.chain == prior->copy.chain);
+    item_fini(&twin);
+    bytes_free(&found);
+    return is_found;
+}
+
+/*
  * A full place frees content before its manifest can say so. Without this function:
  *
  *     1. We thin a busy file at once. The segment about that does not fit yet.
@@ -558,6 +614,11 @@ expiry_finish_thinning(struct backup *self, const struct item *prior)
             break;
         manifest_want_segment(manifest);
         self->expiry.is_due = true;
+    }
+    if (old.path && has_twin(self, prior, &old.row)) {
+        expiry_note_removal(self, prior);
+        manifest_forget(manifest, prior->path);
+        manifest_want_segment(manifest);
     }
     item_fini(&old);
 }

@@ -45,6 +45,7 @@ maintenance_run(struct job *job, struct report *report)
     }
     if (self->prune.running)
         prune_run(job);
+    prune_point_in_force(job); /* before the reviews would postpone its rows */
     if (can_judge(self) || self->point.lacks_room)
         expiry_review_all(job);
     if (expiry->freed_bytes == 0)

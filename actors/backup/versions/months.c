@@ -73,7 +73,7 @@ may_give_up(const struct backup *self, const struct retention *r)
 {
     const struct message_segment *head = &self->manifest.head;
 
-    return self->expiry.wants_room && r->is_full && !r->is_suspended && r->keep_months > 0 &&
+    return r->is_full && !r->is_suspended && r->keep_months > 0 &&
         self->claim->lifecycle.rules.versioning != VERSIONING_ON &&
         (head->given_up_ns == 0 || head->given_up_ns + WEEK_NS <= r->now_ns);
 }
@@ -87,7 +87,7 @@ months_find_spare(struct backup *self, const struct retention *r, struct history
 
     *first =
         (struct history_point){ head->point_arrival, head->point_seq, .since_ns = head->point_ns };
-    if (!may_give_up(self, r))
+    if (!self->expiry.wants_room || !may_give_up(self, r))
         return false;
     while (history_point_from(&self->manifest, after + 1, &point) && point.row.arrival > after) {
         const uint64_t own_end_ns = thinning_month_end_ns(point.row.since_ns);
@@ -103,6 +103,27 @@ months_find_spare(struct backup *self, const struct retention *r, struct history
     }
     item_fini(&point);
     return after > 0 && first->arrival > after;
+}
+
+/* The saved point counts, since a crash would bring it back. A recent one has no row that could expire. */
+bool
+months_spare_point_in_force(struct backup *self, const struct retention *r)
+{
+    const struct message_segment *head = &self->manifest.head;
+    const struct message_segment *at =
+        self->point.saved.point_arrival > 0 ? &self->point.saved : head;
+    const uint64_t arrival = at->point_arrival;
+    const bool is_recent =
+        at->point_ns <= head->clock_ns && head->clock_ns < at->point_ns + r->keep_ns;
+    struct item oldest = {};
+
+    if (arrival == 0 || is_recent || !may_give_up(self, r))
+        return false;
+    const bool has_earlier =
+        history_point_from(&self->manifest, 1, &oldest) && oldest.row.arrival < arrival;
+
+    item_fini(&oldest);
+    return !has_earlier;
 }
 
 uint64_t

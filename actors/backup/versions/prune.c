@@ -67,13 +67,57 @@ is_held(const struct backup *self, const struct prune *prune, struct message_ala
 
 /* ---- the removal ---------------------------------------------------------------------------- */
 
+/*
+ * A full bucket takes no object at all, so its PRUNE_BEGUN lies beside the index, and begins with the
+ * time. Return that path, on the heap; or NULL if the index is in memory.
+ *
+ * Test: the scene month_of_a_full_bucket.
+ */
+static char *
+begun_beside_index(const struct backup *self)
+{
+    return self->args.indexes[0]
+        ? memory_print("%s/%s/" PRUNE_BEGUN, self->args.indexes, self->claim->marker.id)
+        : nullptr;
+}
+
+static bool
+read_beside_index(const struct backup *self, char path[PATH_BYTES_MAX + 1], uint64_t *before_ns)
+{
+    AUTO_FREE char *file = begun_beside_index(self);
+    AUTO_FREE char *text = file ? disk_read_file(file, 2 * PATH_BYTES_MAX, nullptr) : nullptr;
+    char *rest;
+
+    if (!text)
+        return false;
+    *before_ns = strtoull(text, &rest, 10);
+    snprintf(path, PATH_BYTES_MAX + 1, "%s", rest);
+    return true;
+}
+
+static void
+change_beside_index(const struct backup *self, enum change_kind kind,
+    const struct prune_scope *scope)
+{
+    AUTO_FREE char *file = begun_beside_index(self);
+    AUTO_FREE char *text = memory_print("%" PRIu64 "%s", scope->before_ns, scope->path);
+
+    if (file && kind == PUT)
+        disk_replace_file(file, text, strlen(text));
+    else if (file)
+        disk->unlinkat(AT_FDCWD, file, 0);
+}
+
 /* Read PRUNE_BEGUN. False: there is none. */
 static bool
-read_begun(struct blocking place, char path[PATH_BYTES_MAX + 1], uint64_t *before_ns)
+read_begun(const struct backup *self, struct blocking place, char path[PATH_BYTES_MAX + 1],
+    uint64_t *before_ns)
 {
     struct reading begun = { .path = "/" PRUNE_BEGUN, .into = path, .length = PATH_BYTES_MAX };
     struct report ignored;
 
+    if (!self->args.kind->directory)
+        return read_beside_index(self, path, before_ns);
     if (blocking_read(place, &begun, &ignored) != DONE)
         return false;
     path[begun.got] = '\0';
@@ -99,11 +143,13 @@ change_begun(struct job *job, enum change_kind kind, const struct prune_scope *s
     uint64_t before_ns;
     struct report ignored;
 
-    if (!job->backup->args.kind->directory)
+    if (read_begun(job->backup, job_place(job), path, &before_ns) &&
+        !prune_reaches(scope, view_of(path), before_ns))
         return;
-    if (!read_begun(job_place(job), path, &before_ns) ||
-        prune_reaches(scope, view_of(path), before_ns))
+    if (job->backup->args.kind->directory)
         blocking_change(job_place(job), &change, scope->path, &ignored);
+    else
+        change_beside_index(job->backup, kind, scope);
 }
 
 /*
@@ -123,8 +169,7 @@ prune_finish(struct backup *self, const struct item *missing)
     char path[PATH_BYTES_MAX + 1];
     struct prune_scope begun = { .path = path };
 
-    if (!self->args.kind->directory ||
-        !read_begun(backup_place(self, NULL), path, &begun.before_ns) ||
+    if (!read_begun(self, backup_place(self, NULL), path, &begun.before_ns) ||
         !prune_covers_content(&self->manifest, &begun, missing))
         return false;
     expiry_give_up_content(self, missing);
@@ -305,6 +350,33 @@ prune_oldest_month(struct job *job)
         log_quote(self->args.backend.name), head->shortened_ns, prune->bytes);
     if (begin_history_at(job, &prune->scope, &first))
         record_removal(job, &prune->scope, &ignored);
+}
+
+/*
+ * Let the old rows of the point in force expire. A crash may bring the point back as a month's end, so
+ * PRUNE_BEGUN must describe them. No earlier month is left whose damage it could hide.
+ *
+ * Test: the scene unsaved_end_of_the_last_month.
+ */
+void
+prune_point_in_force(struct job *job)
+{
+    struct backup *self = job->backup;
+    struct report ignored;
+
+    if (self->manifest.head.keep_months == 0 || !self->point.lacks_room || !job_await_index(job))
+        return;
+    const struct retention r = expiry_retention(self);
+    const struct prune_scope scope = { "",
+        .before_ns = self->manifest.head.clock_ns - MIN(r.keep_ns, self->manifest.head.clock_ns) };
+
+    if (!months_spare_point_in_force(self, &r) || !expiry_has_reviews(self, &r))
+        return;
+    change_begun(job, PUT, &scope);
+    self->expiry.may_end_point = true;
+    expiry_review_all(job);
+    self->expiry.may_end_point = false;
+    record_removal(job, &scope, &ignored);
 }
 
 /* ---- orders --------------------------------------------------------------------------------- */

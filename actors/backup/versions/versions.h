@@ -93,8 +93,9 @@ void retire_content(struct job *);
 void prune_ask(struct backup *, const struct message_access *); /* accept or refuse a request */
 void prune_watch(struct backup *); /* at a worker: look for the file by which its operator asks */
 void prune_run(struct job *);      /* carry the prune out and answer it, in the maintenance job */
-void prune_oldest_month(struct job *); /* if the place is full, and may spare one */
-void prune_drop(struct backup *);      /* the session ends, so an unfinished prune fails */
+void prune_oldest_month(struct job *);   /* if the place is full, and may spare one */
+void prune_point_in_force(struct job *); /* likewise, once no month is left */
+void prune_drop(struct backup *);        /* the session ends, so an unfinished prune fails */
 /* Forget missing content if a prune has removed it. False: no prune explains its absence. */
 bool prune_finish(struct backup *, const struct item *missing);
 bool prune_is_preview(const struct backup *); /* the present prune only measures what would go */
@@ -201,6 +202,8 @@ uint64_t months_keep_until_ns(struct backup *, const struct retention *,
  * first. It may do so once in a week of use, so that no flood of files wipes the year.
  */
 bool months_find_spare(struct backup *, const struct retention *, struct history_point *first);
+/* Return true if a full place has no earlier month left, and may give up the point in force now. */
+bool months_spare_point_in_force(struct backup *, const struct retention *);
 uint64_t months_shortened_ns(const struct message_segment *head); /* as in PROGRESS */
 
 #endif

@@ -180,7 +180,47 @@ a_scan_misses_a_months_content_that_is_gone(void)
     end_backup();
 }
 
+static void
+a_point_from_a_clock_that_was_behind_lets_no_prune_take_later_months(void)
+{
+    begin_with_months(12);
+    live_until_december();
+    now_ns -= 3650 * DAY_NS;
+    live(2);
+    now_ns += 3650 * DAY_NS;
+    live(1);
+    prune_before(now_ns - 400 * DAY_NS);
+    live(1);
+    check(keeps("november october"));
+    end_backup();
+}
+
+static void
+a_scan_does_not_miss_a_freed_prior_that_a_later_version_has_claimed(void)
+{
+    begin_with_months(12);
+    change("/a", "twin");
+    change("/b", "twin");
+    live(6);
+    change("/a", "new");
+    live(3);
+    fill_place();
+    stay_full(3);
+    check(keeps(""));
+    now_ns -= 3 * DAY_NS; /* so that the rename comes before the version expires again */
+    crash();
+    start_backup();
+    rename_file("/b", "/c", "twin");
+    tick();
+    check(count_bad_versions() == 0);
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a scan does not miss a freed prior that a later version has claimed",
+        a_scan_does_not_miss_a_freed_prior_that_a_later_version_has_claimed },
+    { "a point from a clock that was behind lets no prune take later months",
+        a_point_from_a_clock_that_was_behind_lets_no_prune_take_later_months },
     { "only the ends of the newest months stay", only_the_ends_of_the_newest_months_stay },
     { "a history without months gains the end that it still has",
         a_history_without_months_gains_the_end_that_it_still_has },
