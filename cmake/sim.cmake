@@ -7,6 +7,7 @@ target_link_libraries(knarr-sim PRIVATE knarr_history knarr_server)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=conf_load) # tests/sim/bucket/parts.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=redirected_check) # tests/sim/checks/releases.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=manifest_write,--wrap=record_point,--wrap=point_note_offered) # tests/sim/past/ledger.c
+target_link_options(knarr-sim PRIVATE -Wl,--wrap=months_find_spare) # tests/sim/past/months.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=point_note_saved) # tests/sim/checks/points.c
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotion_end,--wrap=scans_take_report,--wrap=job_change) # tests/sim/promotions/planned.c
 target_link_options(knarr-sim PRIVATE # tests/sim/runtime/restart.c
@@ -57,6 +58,7 @@ scenario(promotions 200)
 scenario(history 60)
 scenario(history-keys 60)
 scenario(history-logs 60)
+scenario(months 60)
 foreach(half 0 1)
   simulation(known_seeds_${half} sim ${tests}/known_seeds.sh $<TARGET_FILE:knarr-sim> ${half})
 endforeach()
@@ -66,6 +68,7 @@ if(KNARR_SANITIZE)
 else()
   simulation(fixed_seeds quick knarr-sim --seeds 80 --from 1)
   simulation(first_histories quick knarr-sim --scenario history --seeds 10 --from 1)
+  simulation(first_months quick knarr-sim --scenario months --seeds 8 --from 1)
   simulation(first_groups quick knarr-sim --scenario groups --seeds 10 --from 1)
   simulation(first_returns quick knarr-sim --scenario returns --seeds 10 --from 1)
   simulation(first_losses quick knarr-sim --scenario losses --seeds 20 --from 1)

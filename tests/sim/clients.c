@@ -8,6 +8,7 @@
  * After the last action, the operator's client takes over (operator.c).
  */
 
+#include "actors/manifest/thinning.h"
 #include "base/memory.h"
 #include "tests/history/snapshot.h"
 #include "tests/sim/checks/acks.h"
@@ -17,6 +18,7 @@
 #include "tests/sim/disk/rot.h"
 #include "tests/sim/losses.h"
 #include "tests/sim/operator.h"
+#include "tests/sim/past/ledger.h"
 #include "tests/sim/past/past.h"
 #include "tests/sim/pieces.h"
 #include "tests/sim/promotions/planned.h"
@@ -208,6 +210,20 @@ reload(void (*change)(struct settings *, uint64_t), uint64_t amount)
 }
 
 static void
+prune(const struct client *client, const struct action *action)
+{
+    const struct backup_name name = settings_name(&world->settings, action->device);
+    const uint64_t before_ns = sim_wall_ns() - action->amount * DAY_NS;
+
+    if (!settings_is_remote(&world->settings, action->device)) /* a worker must refuse */
+        ledger_note_prune(action->device, before_ns);
+    sim_send(peer_of(client),
+        &(struct message){ PRUNE_VERSIONS,
+            .prune_versions = { client->action + 1, view_of(name.text), .before_ns = before_ns } },
+        NULL);
+}
+
+static void
 do_fault(const struct client *client, const struct action *action)
 {
     struct device *device = sim_device(world->settings.devices[action->device]);
@@ -244,6 +260,7 @@ do_fault(const struct client *client, const struct action *action)
     case ACTION_LOSS: losses_plan(action->amount); return;
     case ACTION_UNPLUG: losses_plan_unplug(action->device); return;
     case ACTION_PROMOTE: planned_begin(action->amount); return;
+    case ACTION_PRUNE: prune(client, action); return;
     case ACTION_BLOCK: device->failing_name = strrchr(action->step.path, '/') + 1; break;
     case ACTION_SLOW: device->slow_ns = action->amount; break;
     case ACTION_HANG: device->hangs_until_ns = until_ns; break;

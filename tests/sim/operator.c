@@ -5,11 +5,14 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
 #include "tests/sim/losses.h"
+#include "tests/sim/past/ledger.h"
+#include "tests/sim/past/past.h"
 #include "tests/sim/promotions/planned.h"
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
 #include "tests/sim/runtime/mail.h"
+#include "tests/sim/scene.h"
 #include "tests/sim/workers.h"
 #include "tests/sim/world.h"
 #include "transport/verify.h"
@@ -22,7 +25,8 @@ enum {
     PROGRESS_MS = 30000, /* backups must finish or make progress in this time */
     TRIED_MS = 5000,     /* every pending path has been tried after this time */
     OPENED_MS = 1500,
-    REST_MS = 8000, /* for releases, and for backups to free content */
+    REST_MS = 8000,  /* for releases, and for backups to free content */
+    AGING_MS = 5500, /* an idle backup reads its clock every five seconds */
     LATE_WRITE_MS = 20000,
     READBACK_MS = 600000, /* for clients to read every file */
     STATUS_ID = 1,
@@ -34,6 +38,7 @@ enum {
 
 static enum task {
     AWAITING,
+    AGING,
     SCANNING,
     REPAIRING,
     APPLYING_CONFIG,
@@ -104,6 +109,30 @@ end_when_idle(void)
     sim_signal(SIGTERM);
 }
 
+/*
+ * An idle backup in a bucket writes no segment, so the next run would lose these days of use. A prune
+ * that frees nothing makes it write one.
+ */
+static void
+end_aging(void)
+{
+    const struct settings *s = &world->settings;
+
+    if (past_may_age_in_run()) {
+        past_age_in_run();
+        begin_task(AGING);
+        return;
+    }
+    for (unsigned b = 1; b <= s->backups; b++)
+        if (settings_has(s, b) && settings_is_in_bucket(s, b))
+            sim_send(view_of("op"),
+                &(struct message){ PRUNE_VERSIONS,
+                    .prune_versions = { ++verify_id, view_of(settings_name(s, b).text),
+                        .before_ns = 1 } },
+                NULL);
+    begin_task(AWAITING);
+}
+
 void
 operator_poll(void)
 {
@@ -113,6 +142,10 @@ operator_poll(void)
         begin_task(AWAITING);
     switch (task) {
     case AWAITING: sim_send(view_of("op"), &status, NULL); break;
+    case AGING:
+        if (sim_now_ns() > since_ns + AGING_MS * (uint64_t) MS_NS)
+            end_aging();
+        break;
     case SCANNING:
     case REPAIRING:
     case CHECKING: send_verify(VERIFY_REPORT); break;
@@ -335,6 +368,8 @@ on_status(struct envelope *envelope)
     } else if ((world->needs_config_apply || world->has_old_key) && !is_config_applied) {
         begin_task(APPLYING_CONFIG);
         send_config_apply(true);
+    } else if (past_may_age_in_run()) {
+        begin_task(AGING);
     } else if (!world->has_other_conf) {
         begin_task(CHECKING);
         send_verify(VERIFY_CONTENT);
@@ -380,6 +415,16 @@ on_findings(struct view findings)
     }
 }
 
+static bool
+is_excused(const struct message_verified *m)
+{
+    static const char finding[] = "damaged among the kept versions";
+
+    return !scene_is_running() && m->unseen.length == 0 &&
+        ledger_may_report_versions(settings_backup_of(m->place)) &&
+        memmem(m->findings.at, m->findings.length, finding, strlen(finding));
+}
+
 /*
  * Check the result of the last scan.  At rest, every finding is a defect: of the replication, or of
  * the scan.
@@ -394,7 +439,8 @@ check_verified(struct view places)
         place = m.tag == VERIFIED ? m.verified.place : place;
         if (m.tag == VERIFIED && begin_rescue(&m.verified))
             return;
-        if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0)
+        if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0 &&
+            !is_excused(&m.verified))
             world_fail("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
                 VIEW(m.verified.unseen));
         if (m.tag == COUNTER && world->has_old_key && world->settings.keep_days == 0 &&

@@ -277,6 +277,12 @@ __wrap_fault_reach(const char *name)
 }
 
 bool
+scene_is_running(void)
+{
+    return self;
+}
+
+bool
 scene_holds_client(void)
 {
     if (!self || self->await_until_ns == 0)
@@ -370,6 +376,16 @@ read_backups(struct parser *r, struct settings *s)
     }
 }
 
+static unsigned
+read_months(struct parser *r)
+{
+    const char *word = next_word(r);
+
+    if (number_of(r, word) > SCRIPT_MONTHS_MAX)
+        refuse(r, "at most three months", word);
+    return (unsigned) number_of(r, word);
+}
+
 /* Return false if the word is no setting. */
 static bool
 read_setting(struct parser *r, const char *word)
@@ -380,6 +396,8 @@ read_setting(struct parser *r, const char *word)
         read_backups(r, s);
     else if (strcmp(word, "keep_days") == 0)
         s->keep_days = (unsigned) number_of(r, next_word(r));
+    else if (strcmp(word, "keep_months") == 0)
+        s->keep_months = read_months(r);
     else if (strcmp(word, "sync") == 0)
         s->is_sync = true;
     else if (strcmp(word, "encryption") == 0)

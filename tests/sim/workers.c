@@ -56,7 +56,8 @@ serve_once(unsigned machine)
         .kind = backend_kind_find("local"),
         .backend = { .name = workers[machine].name,
             .place = workers[machine].place,
-            .keep_days = settings_keep_days(&world->settings, backup_of(machine)) },
+            .keep_days = settings_keep_days(&world->settings, backup_of(machine)),
+            .keep_months = settings_keep_months(&world->settings, backup_of(machine)) },
         .rate = world->settings.remote_rate,
         .stop = -1,
     };

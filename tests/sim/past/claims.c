@@ -34,7 +34,7 @@ seqs_of(const struct order *order, const struct state_claim *claim)
 
         if (op->end_ns < claim->at_ns && op->seq > seqs.least)
             seqs.least = op->seq;
-        if (op->begin_ns <= claim->at_ns && op->seq > seqs.most)
+        if (op->begin_ns <= MAX(claim->at_ns, claim->until_ns) && op->seq > seqs.most)
             seqs.most = op->seq;
     }
     return seqs;

@@ -16,6 +16,7 @@ struct state_claim {
     const char *rule;
     char source[80];
     uint64_t seq, at_ns;     /* the state after this change; or at this monotonic time, unless 0 */
+    uint64_t until_ns;       /* or at any time from then up to this one, unless 0 */
     uint64_t overtaking_seq; /* later changes up to this one may have ended, too; or 0 */
     bool is_complete;        /* a path without an entry did not exist */
     struct snapshot entries;

@@ -5,6 +5,7 @@
 #include "actors/manifest/query.h"
 #include "tests/sim/checks/points.h"
 #include "tests/sim/checks/trace.h"
+#include "tests/sim/past/months.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/world.h"
 
@@ -20,13 +21,8 @@ struct noted_version {
     uint64_t seq, arrival, end_ns;
     uint64_t last_end_ns; /* as in the last segment, which may be later than `end_ns` */
     uint64_t aged_ns;     /* see note_setback() */
+    uint64_t end_wall_ns; /* the earliest date that any segment has given the end */
     bool is_stored;
-};
-
-struct noted_point {
-    struct noted_point *next;
-    uint64_t arrival, begin_ns, end_ns, aged_ns;
-    bool is_given_up;
 };
 
 /* A moment that came after the row of a later change. */
@@ -41,6 +37,10 @@ static struct ledger {
     struct noted_point *points;     /* the newest first */
     struct message_segment attempt; /* the head at the last write */
     uint64_t replaced_ns;           /* the end of that head's point, before the next write; or 0 */
+    uint64_t replaced_wall_ns;
+    uint64_t pruned_ns;                  /* the latest `before_ns` of any prune */
+    uint64_t first_arrival, given_up_ns; /* the months before this point were given up then */
+    bool has_freed_unsaved;              /* a crash has brought back a point without its content */
 } * ledgers;
 
 void
@@ -77,6 +77,31 @@ ledger_note_acknowledged(unsigned backup, const char *path, uint64_t seq)
     version_of(&ledgers[backup], view_of(path), seq, 0)->is_stored = true;
 }
 
+void
+ledger_note_prune(unsigned backup, uint64_t before_ns)
+{
+    ledgers[backup].pruned_ns = MAX(ledgers[backup].pruned_ns, before_ns);
+}
+
+void
+ledger_note_month_given_up(unsigned backup, uint64_t first_arrival, uint64_t use_ns)
+{
+    ledgers[backup].first_arrival = MAX(ledgers[backup].first_arrival, first_arrival);
+    ledgers[backup].given_up_ns = use_ns;
+}
+
+uint64_t
+ledger_month_given_up_ns(unsigned backup)
+{
+    return ledgers[backup].given_up_ns;
+}
+
+const struct noted_point *
+ledger_points(unsigned backup)
+{
+    return ledgers[backup].points;
+}
+
 static void
 note_item(struct ledger *self, const struct item *item)
 {
@@ -97,6 +122,8 @@ note_item(struct ledger *self, const struct item *item)
         return;
     }
     version->last_end_ns = row->end_use_ns;
+    if (version->end_wall_ns == 0 || row->end_ns < version->end_wall_ns)
+        version->end_wall_ns = row->end_ns;
     /* A full backup may lose an end, and note it again with another clock. The earlier one counts. */
     if (version->end_ns == 0 || row->end_use_ns < version->end_ns ||
         !(world->filled >> (self - ledgers) & 1))
@@ -105,17 +132,43 @@ note_item(struct ledger *self, const struct item *item)
 
 /*
  * A crash sets the time of use of a full backup back to its last segment. What had ended by then has
- * aged up to the time that the backup had reached, and may be gone.
+ * aged up to the time that the backup had reached, and may be gone. So may the content of the
+ * point that is in force again, but only after all earlier months.
  */
 static void
-note_setback(struct ledger *self, uint64_t reached_ns)
+note_setback(struct ledger *self, const struct message_segment *head, uint64_t reached_ns)
 {
+    if (head->keep_months > 0 && head->point_use_ns + head->keep_days * DAY_NS <= reached_ns &&
+        !months_owe_earlier((unsigned) (self - ledgers), head->point_arrival, head->point_ns,
+            reached_ns)) {
+        self->first_arrival = MAX(self->first_arrival, head->point_arrival + 1);
+        self->has_freed_unsaved = true;
+    }
     for (struct noted_point *point = self->points; point; point = point->next)
         if (point->end_ns > 0)
             point->aged_ns = MAX(point->aged_ns, reached_ns);
     for (struct noted_version *version = self->versions; version; version = version->next)
         if (version->end_ns > 0)
             version->aged_ns = MAX(version->aged_ns, reached_ns);
+}
+
+/* A row of the point in force has passed the term. */
+static void
+note_given_up(struct ledger *self, const struct message_segment *head)
+{
+    const unsigned backup = (unsigned) (self - ledgers);
+
+    if (!self->points->is_given_up && self->points->end_ns == 0 &&
+        months_owe_earlier(backup, self->points->arrival, self->points->since_ns, head->use_ns))
+        world_fail("history lost", "b%u gives up its last point before an earlier month", backup);
+    self->points->is_given_up = true;
+}
+
+static void
+note_end(struct ledger *self, const struct message_segment *next)
+{
+    self->points->end_ns = self->replaced_ns > 0 ? self->replaced_ns : next->use_ns;
+    self->points->end_wall_ns = self->replaced_ns > 0 ? self->replaced_wall_ns : next->clock_ns;
 }
 
 /* A head counts as durable when the next segment follows. */
@@ -126,21 +179,23 @@ note_head(struct ledger *self, const struct message_segment *next)
     struct noted_point *last = self->points;
 
     sim_trace("head of b%td: number=%" PRIu64 " series=%" PRIu64 " point=%" PRIu64 " seq=%" PRIu64
-              " since=%" PRIu64 " end=%" PRIu64,
+              " since=%" PRIu64 " end=%" PRIu64 " clock=%" PRIu64 " use=%" PRIu64
+              " complete=%" PRIu64,
         self - ledgers, next->number + 1, next->series, next->point_arrival, next->point_seq,
-        next->point_ns, next->point_end_ns);
+        next->point_ns, next->point_end_ns, next->clock_ns, next->use_ns, next->complete_ns);
     if (next->use_ns < head->use_ns && world->filled >> (self - ledgers) & 1)
-        note_setback(self, head->use_ns);
+        note_setback(self, next, head->use_ns);
     if (next->number == head->number + 1 && head->point_arrival > (last ? last->arrival : 0)) {
         self->points = arena_new(sizeof *last);
-        *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns };
+        *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns,
+            .begin_wall_ns = head->clock_ns, .since_ns = head->point_ns };
     }
     if (self->points && next->point_arrival == 0 && world->filled >> (self - ledgers) & 1)
-        self->points->is_given_up = true; /* a row of the point has passed the term */
+        note_given_up(self, next);
     else if (self->points && self->points->arrival == next->point_arrival)
         self->points->end_ns = 0;
     else if (self->points && self->points->end_ns == 0)
-        self->points->end_ns = self->replaced_ns > 0 ? self->replaced_ns : next->use_ns;
+        note_end(self, next);
     self->attempt = *next;
     self->replaced_ns = 0;
 }
@@ -191,9 +246,14 @@ __wrap_record_point(struct backup *owner)
     struct ledger *self = ledger_of(owner);
     const bool had_written_point = head->point_arrival == self->attempt.point_arrival;
 
+    if (head->keep_months > 0 && head->point_arrival == 0 && self->points &&
+        world->filled >> (self - ledgers) & 1)
+        note_given_up(self, head); /* no segment will show that */
     __real_record_point(owner);
-    if (had_written_point && head->point_arrival != self->attempt.point_arrival)
+    if (had_written_point && head->point_arrival != self->attempt.point_arrival) {
         self->replaced_ns = head->use_ns;
+        self->replaced_wall_ns = head->clock_ns;
+    }
 }
 
 /* The linker leads each write of a segment through this wrapper (cmake/sim.cmake). */
@@ -260,8 +320,9 @@ is_promised(unsigned backup, const struct noted_version *version,
     for (const struct noted_version *form = ledgers[backup].versions; form; form = form->next)
         if (form->seq == version->seq && form->end_ns > 0 &&
             strcmp(form->path, version->path) == 0 &&
-            MAX(head->use_ns, form->aged_ns) >=
-                form->end_ns + term_of_version(backup, form, head->keep_days * DAY_NS))
+            (form->end_wall_ns <= ledgers[backup].pruned_ns ||
+                MAX(head->use_ns, form->aged_ns) >=
+                    form->end_ns + term_of_version(backup, form, head->keep_days * DAY_NS)))
             return false;
     return version->is_stored;
 }
@@ -276,6 +337,32 @@ ledger_has_given_up(unsigned backup, uint64_t arrival)
     return point && point->is_given_up;
 }
 
+bool
+ledger_may_lack(unsigned backup, uint64_t arrival, uint64_t since_ns)
+{
+    return arrival < ledgers[backup].first_arrival || since_ns <= ledgers[backup].pruned_ns;
+}
+
+bool
+ledger_may_report_versions(unsigned backup)
+{
+    const struct settings *s = &world->settings;
+    const struct ledger *self = &ledgers[backup];
+    const bool has_no_note =
+        settings_is_in_bucket(s, backup) && s->encrypts && !settings_encrypts(s, backup);
+
+    if (self->has_freed_unsaved && s->has_redirected)
+        return true;
+    return (self->first_arrival > 0 || self->pruned_ns > 0) &&
+        (has_no_note || world->has_clock_gone_back);
+}
+
+bool
+ledger_was_pruned(unsigned backup)
+{
+    return ledgers[backup].pruned_ns > 0;
+}
+
 void
 ledger_check_kept(unsigned backup, struct manifest *manifest,
     void (*visit)(unsigned, const struct message_item *))
@@ -286,7 +373,7 @@ ledger_check_kept(unsigned backup, struct manifest *manifest,
     char path[PRIOR_PATH_BYTES];
 
     for (const struct noted_point *point = ledgers[backup].points; point; point = point->next)
-        if (!point->is_given_up &&
+        if (!point->is_given_up && point->since_ns > ledgers[backup].pruned_ns &&
             MAX(head->use_ns, point->aged_ns) <
                 point->end_ns + term_of_point(point, head->keep_days * DAY_NS) &&
             !manifest_get(manifest, history_point_path(point->arrival, path), &item))

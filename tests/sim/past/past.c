@@ -7,12 +7,14 @@
 #include "tests/sim/disk/vfs.h"
 #include "tests/sim/past/claims.h"
 #include "tests/sim/past/ledger.h"
+#include "tests/sim/past/months.h"
 #include "tests/sim/runtime/arena.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/process.h"
 #include "tests/sim/world.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define TOP "/default/resources/" SIM_TOP
@@ -21,6 +23,7 @@ enum {
     INSTANTS_ASKED = 6, /* at each rest */
     FIRST_AGE_HOURS = 3,
     AGE_HOURS = 47, /* a longer pause would not count in full */
+    RUN_STEPS = 10, /* of AGE_HOURS each, within one run */
 };
 
 static struct {
@@ -29,6 +32,7 @@ static struct {
     } instants[ACTIONS_MAX];
     size_t instant_count;
     uint64_t age_hours;
+    unsigned steps_left; /* in this run */
     bool is_at_rest;
 } * self;
 
@@ -53,20 +57,39 @@ past_note_instant(void)
 static bool
 is_term_over(void)
 {
-    return self->age_hours > 24 * world->settings.keep_days + AGE_HOURS;
+    return self->age_hours > 24 * months_term_days() + AGE_HOURS;
+}
+
+static void
+let_pass(uint64_t hours)
+{
+    sim_trace("%" PRIu64 " hours pass", hours);
+    self->age_hours += hours;
+    sim_clock()->wall_minus_ns += (int64_t) (hours * HOUR_NS);
 }
 
 bool
 past_age(void)
 {
-    const uint64_t hours = self->age_hours == 0 ? FIRST_AGE_HOURS : AGE_HOURS;
-
     if (world->settings.keep_days == 0 || is_term_over())
         return false;
-    sim_trace("%" PRIu64 " hours pass", hours);
-    self->age_hours += hours;
-    sim_clock()->wall_minus_ns += (int64_t) (hours * HOUR_NS);
+    self->steps_left = self->age_hours > 0 && world->settings.keep_months > 0 ? RUN_STEPS : 0;
+    let_pass(self->age_hours == 0 ? FIRST_AGE_HOURS : AGE_HOURS);
     return true;
+}
+
+/* The last days of the term pass between runs, because only a start or a scan begins the reviews. */
+bool
+past_may_age_in_run(void)
+{
+    return self->steps_left > 0 && self->age_hours + AGE_HOURS <= 24 * months_term_days();
+}
+
+void
+past_age_in_run(void)
+{
+    self->steps_left--;
+    let_pass(AGE_HOURS);
 }
 
 /* ---- claims --------------------------------------------------------------------------------- */
@@ -126,10 +149,15 @@ is_ended_by_rules(const struct message_item *old)
     return world->needs_config_apply && is_ruled && old->until == old->seq;
 }
 
-/* Claim the rows of a point, as docs/reference/manifest.md defines these rows. */
+/*
+ * Claim the rows of a point, as docs/reference/manifest.md defines these rows. Content may go before
+ * the point does, and a prune frees it by its date, which a wrong clock may have put before the point's.
+ */
 static void
-claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
+claim_point(unsigned backup, uint64_t arrival, uint64_t seq, uint64_t since_ns)
 {
+    const bool may_lack_content = ledger_may_lack(backup, arrival, since_ns) ||
+        (ledger_was_pruned(backup) && world->has_clock_gone_back);
     struct state_claim claim = { .rule = "history point",
         .seq = seq,
         .overtaking_seq = ledger_overtaking_seq(backup, arrival),
@@ -146,7 +174,7 @@ claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
             struct message_item row = pages.item.row;
 
             row.path = item_origin(&pages.item);
-            row.excluded |= is_ended_by_rules(&pages.item.row);
+            row.excluded |= may_lack_content || is_ended_by_rules(&pages.item.row);
             if (history_point_has(arrival, &row) &&
                 !(history_is_left_behind(&row, head) && arrival > head->series_arrival))
                 add_with_content(&claim, backup, &row);
@@ -158,11 +186,14 @@ claim_point(unsigned backup, uint64_t arrival, uint64_t seq)
 static void
 claim_kept_points(unsigned backup)
 {
+    const struct message_segment *head = &manifests[backup].head;
+    const uint64_t whole_ns =
+        head->keep_months > 0 ? MIN(head->months_ns, head->complete_ns) : head->complete_ns;
     struct item point = { .path = NULL };
 
     while (history_point_from(&manifests[backup], point.row.arrival + 1, &point))
-        if (point.row.since_ns >= manifests[backup].head.complete_ns)
-            claim_point(backup, point.row.arrival, point.row.seq);
+        if (point.row.since_ns >= whole_ns)
+            claim_point(backup, point.row.arrival, point.row.seq, point.row.since_ns);
 }
 
 static bool
@@ -177,27 +208,81 @@ add_answer(void *context, const char *path, const struct past_version *version)
     return true;
 }
 
+/* What the backups say about a time, apart from the paths. */
+struct reach {
+    uint64_t point_ns;     /* of the newest point that they start from; or 0 */
+    uint64_t own_month_ns; /* the newest month that one of them names */
+    uint64_t month_ns;     /* the time to ask for instead; or 0 */
+    bool is_covered;
+    bool is_sure; /* of all paths */
+};
+
 /* Claim the answer to --at. `backups` has a bit for each backup that answers. */
-static void
-claim_instant(struct instant instant, unsigned backups)
+static struct reach
+claim_answer(struct state_claim claim, uint64_t wall_ns, unsigned backups)
 {
     enum { COUNT = 1 + SCRIPT_BACKUPS_MAX };
-    struct state_claim claim = { .rule = "history at", .at_ns = instant.now_ns };
     char after[PATH_BYTES_MAX + 1] = "";
-    const struct history_query query = { TOP, after, SCOPE_TREE, .at_ns = instant.wall_ns };
+    const struct history_query query = { TOP, after, SCOPE_TREE, .at_ns = wall_ns };
     struct history_page pages[COUNT] = { { .end = NULL } };
+    struct reach reach;
 
+    claim.rule = "history at";
     snprintf(claim.source, sizeof claim.source, "set %x after run %u, at %" PRIu64, backups,
-        world->runs, instant.wall_ns);
+        world->runs, wall_ns);
     do {
         for (unsigned b = 1; b < COUNT; b++)
             if (manifests[b].index && backups >> b & 1)
                 history_page(&(struct history){ .manifest = &manifests[b] }, &query, &pages[b]);
         claim.is_complete = past_is_covered(pages, COUNT, &query);
     } while (past_merge_pages(pages, COUNT, &query, add_answer, &claim, after));
-    for (unsigned b = 1; b < COUNT; b++)
+    reach = (struct reach){ .month_ns = past_month_ns(pages, COUNT, &query),
+        .is_covered = claim.is_complete,
+        .is_sure = claim.is_complete };
+    for (size_t i = 0; i < claim.entries.count; i++)
+        reach.is_sure &= claim.entries.at[i].mode != CLAIM_DOUBTED;
+    for (unsigned b = 1; b < COUNT; b++) {
+        reach.point_ns = MAX(reach.point_ns, pages[b].span.point.since_ns);
+        reach.own_month_ns = MAX(reach.own_month_ns, pages[b].span.month_ns);
         history_page_fini(&pages[b]);
+    }
     claims_add(&claim);
+    return reach;
+}
+
+/* Return a claim for the time between the two actions around this reading of the wall clock. */
+static struct state_claim
+claim_around(uint64_t wall_ns)
+{
+    size_t next = 0;
+
+    while (next < self->instant_count && self->instants[next].wall_ns <= wall_ns)
+        next++;
+    return (struct state_claim){ .at_ns = next > 0 ? self->instants[next - 1].now_ns : 1,
+        .until_ns = next < self->instant_count ? self->instants[next].now_ns : UINT64_MAX };
+}
+
+/* Between two months, a reader must be led to the earlier one, and get it without any doubt. */
+static void
+claim_instant(struct instant instant, unsigned backups)
+{
+    const struct reach reach =
+        claim_answer((struct state_claim){ .at_ns = instant.now_ns }, instant.wall_ns, backups);
+    const uint64_t month_ns = reach.month_ns;
+
+    for (unsigned b = 1; b <= SCRIPT_BACKUPS_MAX && self->is_at_rest && !reach.is_covered; b++)
+        if (manifests[b].index && backups >> b & 1 &&
+            MAX(reach.point_ns, month_ns) < months_newest_ns(b, &manifests[b], instant.wall_ns))
+            world_fail("history at", "set %x does not offer the month of b%u at %" PRIu64, backups,
+                b, instant.wall_ns);
+    if (month_ns == 0)
+        return;
+    if (month_ns > instant.wall_ns ||
+        (!claim_answer(claim_around(month_ns), month_ns, backups).is_sure &&
+            month_ns == reach.own_month_ns))
+        world_fail("history at",
+            "set %x leads from %" PRIu64 " to %" PRIu64 ", which is no whole month", backups,
+            instant.wall_ns, month_ns);
 }
 
 /* Ask all backups, or a random set. A clock that has gone back makes times ambiguous. */
@@ -241,7 +326,7 @@ read_backup(unsigned backup, bool is_at_rest)
     const struct message_segment *head = &manifests[backup].head;
 
     if (head->point_arrival > 0 && head->series > 0 && (is_at_rest || !inspect_is_ahead(backup)))
-        claim_point(backup, head->point_arrival, head->point_seq);
+        claim_point(backup, head->point_arrival, head->point_seq, head->point_ns);
     if (!is_at_rest)
         return;
     if (head->point_arrival == 0)
@@ -251,6 +336,10 @@ read_backup(unsigned backup, bool is_at_rest)
         ledger_check_kept(backup, &manifests[backup], claim_version);
     if (head->keep_days > 0 && self->age_hours > 0)
         ledger_check_thinned(backup, &manifests[backup]);
+    if (head->keep_months > 0)
+        months_check_kept(backup, &manifests[backup]);
+    if (head->keep_months > 0 && self->age_hours > FIRST_AGE_HOURS)
+        months_check_thinned(backup, &manifests[backup]);
     if (is_term_over())
         check_emptied(backup);
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260 };
+enum { SCRIPT_LENGTH_MIN = 20, SCRIPT_LENGTH_MAX = 260, DAY_MS = 86400000 };
 
 #define BIT(kind) (1U << (kind))
 #define ENDS (BIT(ACTION_CUT) | BIT(ACTION_KILL) | BIT(ACTION_STOP))
@@ -51,6 +51,7 @@ static const struct scenario scenarios[] = {
     { "history", HISTORY },
     { "history-keys", HISTORY, .replaces_keys = true },
     { "history-logs", HISTORY, .has_logs = true },
+    { "months", HISTORY, .keeps_months = true },
 };
 
 const struct scenario *
@@ -330,6 +331,73 @@ add_history(struct script *self, uint64_t seed)
     }
 }
 
+/* Return one of the actions after the first third, when there may be months to lose. */
+static struct action *
+pick_late(struct script *self, struct random *random)
+{
+    return &self->actions[random_between(random, self->count / 3, self->count - 5)];
+}
+
+/* Let the clock be wrong by days or years for a few actions. */
+static void
+add_wrong_clock(struct script *self, struct random *random)
+{
+    struct action *wrong = pick_late(self, random), *right = wrong + random_between(random, 1, 4);
+    const uint64_t ms = DAY_MS * PICK(random, 3, 40, 3650), goes_back = random_below(random, 2);
+
+    *wrong = (struct action){ ACTION_CLOCK, .amount = ms + goes_back, .pause_ms = 1500 };
+    *right = (struct action){ ACTION_CLOCK, .amount = ms + !goes_back, .pause_ms = 300 };
+}
+
+/* Let a backup be full or away while days pass. A crash may come before it could record anything. */
+static void
+add_outage(struct script *self, struct random *random)
+{
+    struct action *action = pick_late(self, random);
+
+    *action = (struct action){ .kind = random_chance(random, 750) ? ACTION_FILL : ACTION_FAIL,
+        .device = (unsigned) random_between(random, 1, self->settings.backups),
+        .amount = 1000,
+        .lasts_ms = PICK(random, 200, 2000, 10000, 20000) };
+    if (random_chance(random, 300))
+        action[random_between(random, 2, 4)] =
+            (struct action){ .kind = random_chance(random, 500) ? ACTION_CUT : ACTION_KILL,
+                .amount = random_below(random, 30) };
+}
+
+/*
+ * Let days and weeks pass. A jump of weeks moves the calendar, but counts as less than two days of use.
+ * Other clients would go on during a pause, and end the script before a backup has read its clock.
+ */
+static void
+add_months(struct script *self, uint64_t seed)
+{
+    struct settings *settings = &self->settings;
+    struct random random;
+    uint64_t per_mille;
+
+    random_seed(&random, seed, 'M');
+    settings->keep_months = (unsigned) random_between(&random, 1, SCRIPT_MONTHS_MAX);
+    settings->clients = (unsigned) PICK(&random, 1, 1, 2);
+    per_mille = PICK(&random, 100, 200, 350);
+    for (struct action *action = self->actions; action < self->actions + self->count; action++)
+        if (random_chance(&random, per_mille))
+            *action = (struct action){ .kind = ACTION_CLOCK,
+                .amount = DAY_MS / 24 * PICK(&random, 10, 25, 47, 47, 47, 119, 239, 479),
+                .pause_ms = PICK(&random, 0, 300, 1500) };
+    for (uint64_t left = PICK(&random, 0, 1, 3, 5); left > 0; left--)
+        add_outage(self, &random);
+    for (uint64_t left = PICK(&random, 0, 0, 0, 1, 3); left > 0; left--)
+        add_wrong_clock(self, &random);
+    for (uint64_t left = PICK(&random, 0, 0, 1, 2); left > 0; left--) {
+        struct action *action = pick_late(self, &random);
+
+        *action = (struct action){ .kind = ACTION_PRUNE,
+            .device = (unsigned) random_between(&random, 1, settings->backups),
+            .amount = PICK(&random, 1, 20, 60, 400) };
+    }
+}
+
 /*
  * Let the clients make small changes in step, with pauses in which the backups become idle, so that
  * the intake logs take them in groups. Single names fail on a backup, so a group fails in its middle.
@@ -437,6 +505,8 @@ add_specials(struct script *self, uint64_t seed, const struct scenario *scenario
     add_interruptions(self, seed, scenario);
     if (scenario->keeps_versions)
         add_history(self, seed);
+    if (scenario->keeps_months)
+        add_months(self, seed);
     if (scenario->has_groups)
         add_groups(self, seed, plan);
     if (scenario->has_returns)
@@ -520,7 +590,7 @@ script_print_action(const struct action *action, FILE *out)
         "turned clock", "reload", "slow disk", "hanging disk", "failing disk", "forbidding disk",
         "failing syncs", "short writes", "full disk", "other policies", "other backups",
         "config apply", "rot", "network", "worker", "another root key", "failing name", "loss",
-        "unplugged disk", "promotion", "step of the scene" };
+        "unplugged disk", "promotion", "prune", "step of the scene" };
     const struct step *step = &action->step;
 
     if (action->kind == ACTION_READ) {
@@ -532,6 +602,11 @@ script_print_action(const struct action *action, FILE *out)
         else if (action_strikes_device(action))
             fprintf(out, " %u, %" PRIu64 ", for %" PRIu64 " ms", action->device, action->amount,
                 action->lasts_ms);
+        else if (action->kind == ACTION_CLOCK)
+            fprintf(out, " %s by %" PRIu64 " ms", action->amount % 2 ? "back" : "forward",
+                action->amount);
+        else if (action->kind == ACTION_PRUNE)
+            fprintf(out, " %u, up to %" PRIu64 " days ago", action->device, action->amount);
         if (action->again)
             fprintf(out, ", and again after %" PRIu64, action->again);
     } else {

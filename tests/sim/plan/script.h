@@ -42,6 +42,7 @@ enum action_kind {
     ACTION_LOSS,    /* the primary or its catalog is lost when this run ends, by `amount` */
     ACTION_UNPLUG,  /* likewise, a backup's disk leaves until some time after the recovery */
     ACTION_PROMOTE, /* a planned promotion of a backup, chosen by `amount` */
+    ACTION_PRUNE,   /* free the versions of a backup that ended `amount` days ago or earlier */
     ACTION_SCENE,   /* a step of tests/sim/scene.h */
     ACTION_KINDS
 };
@@ -77,6 +78,7 @@ struct scenario {
     bool replaces_keys;            /* every world is encrypted, and gets a new root key */
     bool has_logs;                 /* most writes are appends, and can be made in place */
     bool keeps_versions;           /* backups have keep_days, and hours and days pass */
+    bool keeps_months;             /* and keep_months, too; weeks pass, and disks fill up */
     bool has_groups;     /* many clients wait for small writes, and single files fail on backups */
     bool has_returns;    /* backups often leave the configuration, and return */
     bool has_losses;     /* of the primary or its catalog, each with a recovery */

@@ -203,6 +203,12 @@ settings_keep_days(const struct settings *s, unsigned backup)
     return (s->in_memory | s->forgetful) >> backup & 1 ? 0 : s->keep_days;
 }
 
+unsigned
+settings_keep_months(const struct settings *s, unsigned backup)
+{
+    return settings_keep_days(s, backup) > 0 ? s->keep_months : 0;
+}
+
 bool
 settings_may_lack(const struct settings *s, unsigned place)
 {

@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 enum { SCRIPT_BACKUPS_FIRST = 3, SCRIPT_BACKUPS_MAX = 4, SCRIPT_CLIENTS_MAX = 8 };
+enum { SCRIPT_MONTHS_MAX = 3 };
 
 #define SCRIPT_EXCLUDED ".x" /* the extension that policies match */
 /* Or policies match these directories. The third has other targets, and no excludes. */
@@ -66,7 +67,7 @@ struct settings {
     uint64_t body_bytes, checkpoint_ms, window_bytes, in_flight, flush_delay_ms, flush_items,
         breaker_ms, quarantine_ms, quarantine_after, concurrency;
     uint64_t late_per_mille, late_ms, batch_max;
-    unsigned keep_days; /* of each durable backup without a bit in `forgetful` */
+    unsigned keep_days, keep_months; /* of each durable backup without a bit in `forgetful` */
     unsigned forgetful;
     int64_t drift_ppm;   /* of the wall clock */
     bool has_attributes; /* see checks/attributes.h */
@@ -132,6 +133,7 @@ bool settings_is_in_bucket(const struct settings *, unsigned place);
 /* Return true if a call to a place may have to wait while other actors continue. */
 bool settings_waits(const struct settings *);
 unsigned settings_keep_days(const struct settings *, unsigned backup);
+unsigned settings_keep_months(const struct settings *, unsigned backup);
 bool settings_may_lack(const struct settings *, unsigned place);
 
 /* Return the server's configuration as text, on the heap (settings_conf.c). */

@@ -63,13 +63,23 @@ place_conf(const struct settings *s, unsigned backup)
         settings_root(s, backup));
 }
 
+/* A worker has its own settings. */
+static char *
+retention_conf(const struct settings *s, unsigned backup)
+{
+    const unsigned days = settings_is_remote(s, backup) ? 0 : settings_keep_days(s, backup);
+
+    if (days == 0 || s->keep_months == 0)
+        return memory_print("\"keep_days\": %u", days);
+    return memory_print("\"keep_days\": %u, \"keep_months\": %u", days, s->keep_months);
+}
+
 static char *
 backup_conf(const struct settings *s, unsigned backup)
 {
-    char *place = place_conf(s, backup);
-    const unsigned days = settings_is_remote(s, backup) ? 0 : settings_keep_days(s, backup);
-    char *text = memory_print("{\"name\": \"%s\", %s, \"keep_days\": %u%s%s%s}",
-        settings_name(s, backup).text, place, days,
+    char *place = place_conf(s, backup), *retention = retention_conf(s, backup);
+    char *text = memory_print("{\"name\": \"%s\", %s, %s%s%s%s}", settings_name(s, backup).text,
+        place, retention,
         s->encrypts && !settings_encrypts(s, backup) ? ", \"encryption\": {\"enabled\": false}"
                                                      : "",
         !(s->excludes >> backup & 1) ? ""
@@ -80,6 +90,7 @@ backup_conf(const struct settings *s, unsigned backup)
                         : "");
 
     free(place);
+    free(retention);
     return text;
 }
 
