@@ -13,6 +13,8 @@ target_link_options(knarr-sim PRIVATE -Wl,--wrap=promotion_begin,--wrap=promotio
 target_link_options(knarr-sim PRIVATE # tests/sim/runtime/restart.c
   -Wl,--wrap=sender_is_owner,--wrap=program_beside,--wrap=restart_execute)
 target_link_options(knarr-sim PRIVATE -Wl,--wrap=fault_reach) # tests/sim/scene.c
+# It defines poll(), which the fortified header declares inline.
+set_property(SOURCE tests/sim/runtime/sockets.c PROPERTY COMPILE_OPTIONS -U_FORTIFY_SOURCE)
 set_property(SOURCE tests/sim/main.c PROPERTY COMPILE_DEFINITIONS SCENES="${CMAKE_SOURCE_DIR}/tests/sim/scenes")
 
 function(simulation name part)
