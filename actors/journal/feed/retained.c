@@ -24,7 +24,8 @@ constexpr uint64_t FREEING_MS =
 
 static constexpr char HAD_TAKER[] = "retained/had_taker"; /* 1: a backup took all changes */
 /* The time by which versions expire, and the wall clock when it last advanced. */
-static constexpr char USE_NS[] = "retained/use_ns", CLOCK_NS[] = "retained/clock_ns";
+static constexpr char USE_NS[] = "retained/use_ns";
+static constexpr char CLOCK_NS[] = "retained/clock_ns";
 
 void
 retained_open(struct journal *self)
