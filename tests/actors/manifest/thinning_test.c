@@ -217,7 +217,8 @@ lower_settings_apply_with_a_prune_of_all_that_they_do_not_keep(void)
 static void
 a_daily_point_stays_if_it_ends_its_month_or_has_a_first_copy(void)
 {
-    constexpr uint64_t OCTOBER = NOON + 4 * DAY_NS, NO_LIMIT = UINT64_MAX;
+    constexpr uint64_t OCTOBER = NOON + 4 * DAY_NS;
+    constexpr uint64_t NO_LIMIT = UINT64_MAX;
     static const struct {
         const char *reason;
         uint64_t next_ns, keep_months, limit_ns, days;
