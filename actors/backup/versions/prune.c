@@ -68,8 +68,9 @@ is_held(const struct backup *self, const struct prune *prune, struct message_ala
 /* ---- the removal ---------------------------------------------------------------------------- */
 
 /*
- * A full bucket takes no object at all, so its PRUNE_BEGUN lies beside the index, and begins with the
- * time. Return that path, on the heap; or NULL if the index is in memory.
+ * A full bucket takes no object at all, and a full disk may refuse even an empty file. PRUNE_BEGUN then
+ * lies beside the index, and begins with the time. Return that path, on the heap; or NULL if the index is
+ * in memory.
  *
  * Test: the scene month_of_a_full_bucket.
  */
@@ -116,9 +117,9 @@ read_begun(const struct backup *self, struct blocking place, char path[PATH_BYTE
     struct reading begun = { .path = "/" PRUNE_BEGUN, .into = path, .length = PATH_BYTES_MAX };
     struct report ignored;
 
-    if (!self->args.kind->directory)
-        return read_beside_index(self, path, before_ns);
-    if (blocking_read(place, &begun, &ignored) != DONE)
+    if (read_beside_index(self, path, before_ns))
+        return true;
+    if (!self->args.kind->directory || blocking_read(place, &begun, &ignored) != DONE)
         return false;
     path[begun.got] = '\0';
     *before_ns = begun.entry.mtime_ns;
@@ -146,10 +147,10 @@ change_begun(struct job *job, enum change_kind kind, const struct prune_scope *s
     if (read_begun(job->backup, job_place(job), path, &before_ns) &&
         !prune_reaches(scope, view_of(path), before_ns))
         return;
-    if (job->backup->args.kind->directory)
-        blocking_change(job_place(job), &change, scope->path, &ignored);
-    else
-        change_beside_index(job->backup, kind, scope);
+    const bool is_in_place = job->backup->args.kind->directory &&
+        blocking_change(job_place(job), &change, scope->path, &ignored) == DONE;
+
+    change_beside_index(job->backup, is_in_place ? REMOVE : kind, scope);
 }
 
 /*

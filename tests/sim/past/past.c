@@ -212,6 +212,7 @@ add_answer(void *context, const char *path, const struct past_version *version)
 struct reach {
     uint64_t point_ns;     /* of the newest point that they start from; or 0 */
     uint64_t own_month_ns; /* the newest month that one of them names */
+    unsigned month_backup; /* that one */
     uint64_t month_ns;     /* the time to ask for instead; or 0 */
     bool is_covered;
     bool is_sure; /* of all paths */
@@ -243,6 +244,8 @@ claim_answer(struct state_claim claim, uint64_t wall_ns, unsigned backups)
         reach.is_sure &= claim.entries.at[i].mode != CLAIM_DOUBTED;
     for (unsigned b = 1; b < COUNT; b++) {
         reach.point_ns = MAX(reach.point_ns, pages[b].span.point.since_ns);
+        if (pages[b].span.month_ns > reach.own_month_ns)
+            reach.month_backup = b;
         reach.own_month_ns = MAX(reach.own_month_ns, pages[b].span.month_ns);
         history_page_fini(&pages[b]);
     }
@@ -262,7 +265,10 @@ claim_around(uint64_t wall_ns)
         .until_ns = next < self->instant_count ? self->instants[next].now_ns : UINT64_MAX };
 }
 
-/* Between two months, a reader must be led to the earlier one, and get it without any doubt. */
+/*
+ * Between two months, a reader must be led to the earlier one, and its backup must have no doubt. Another
+ * backup may raise one, if a replay has given it an earlier date for the next change.
+ */
 static void
 claim_instant(struct instant instant, unsigned backups)
 {
@@ -277,9 +283,10 @@ claim_instant(struct instant instant, unsigned backups)
                 b, instant.wall_ns);
     if (month_ns == 0)
         return;
+    claim_answer(claim_around(month_ns), month_ns, backups);
     if (month_ns > instant.wall_ns ||
-        (!claim_answer(claim_around(month_ns), month_ns, backups).is_sure &&
-            month_ns == reach.own_month_ns))
+        (month_ns == reach.own_month_ns &&
+            !claim_answer(claim_around(month_ns), month_ns, 1U << reach.month_backup).is_sure))
         world_fail("history at",
             "set %x leads from %" PRIu64 " to %" PRIu64 ", which is no whole month", backups,
             instant.wall_ns, month_ns);
