@@ -57,7 +57,7 @@
 #define PLACE_MARKER "/" PLACE_MARKER_NAME
 
 enum {
-    MARKER_FORMAT = 2, /* a program that knows only 1 would let the months expire */
+    MARKER_FORMAT = 2,   /* a program that knows only 1 would let the months expire */
     PLACE_ID_BYTES = 37, /* a uuid and the NUL */
     MARKER_NAME_BYTES = 129,
     MARKER_USER_BYTES = 256,

@@ -414,6 +414,13 @@ def miss_a_mode(site):
     return then
 
 
+def only_the_promoted_history_knows_the_mode(site, then):
+    site.knarr("get", "-r", ".", site.path("before the prune"), "--at", then)
+    assert os.stat(site.path("before the prune/d")).st_mode & 0o777 != 0o700
+    site.knarr("backup", "prune", "primary", "--yes")
+    has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
+
+
 def test_a_later_backup_does_not_hide_that_a_version_was_missed(site):
     """The backup "fresh" gets the chmod with an earlier time because of the replay, and without a predecessor because of the loss."""
     then = miss_a_mode(site)
@@ -428,7 +435,7 @@ def test_a_later_backup_does_not_hide_that_a_version_was_missed(site):
     site.start()
     site.knarr("backup", "add", "fresh", site.path("fresh"))
     site.in_sync()
-    has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
+    only_the_promoted_history_knows_the_mode(site, then)
 
 
 @pytest.mark.parametrize("lost", ["data/viking", "data"])
@@ -440,7 +447,7 @@ def test_a_backup_that_returns_after_the_promotion_learns_that_it_has_missed_a_m
     site.knarr("promote", "new", "--yes")
     site.start()
     site.in_sync()
-    has(site.refused("get", "-r", ".", site.path("past"), "--at", then), "/d may have had")
+    only_the_promoted_history_knows_the_mode(site, then)
 
 
 def miss_a_file(site, lost):
