@@ -13,7 +13,7 @@ import sqlite3
 
 import pytest
 
-from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, until
+from support import AT_WORKERS, MIB, LeftOut, clocks, content_of, has, until
 from support.buckets import primary_in_bucket
 from support.cluster import in_cluster, with_worker
 from support.encryption import configure as encrypt

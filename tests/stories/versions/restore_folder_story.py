@@ -264,7 +264,7 @@ def test_a_disk_that_refuses_modes_gets_its_files_back(site):
 
 def test_work_that_no_backup_has_is_set_aside_and_earlier_work_stays(site):
     """The only backup is paused, as a travelling disk is. It has the first chapter of both texts."""
-    watching(site, {"thesis": b"1", "letter": b"1", "taxes/a": b"a"})
+    watching(site, {"thesis": b"1", "letter": b"1", "taxes/a": b"a"}, copy=False)
     site.knarr("backup", "pause", "b1")
     make(site, {"letter": b"2", "young": b"y"})
     on_primary(site, "letter", b"2")
@@ -619,7 +619,7 @@ def test_a_server_alone_cannot_choose_where_the_command_writes(site):
 
 
 def test_get_replaces_no_file_of_a_folder_with_a_guess(site):
-    watching(site, {"thesis": b"1", "gone": b"g"})
+    watching(site, {"thesis": b"1", "gone": b"g"}, copy=False)
     site.knarr("backup", "pause", "b1")
     make(site, {"thesis": b"2"})
     make(site, {"thesis": b"2"}, "elsewhere")
