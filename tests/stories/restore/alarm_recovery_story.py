@@ -110,13 +110,17 @@ def test_the_undo_into_a_new_folder_leaves_nothing_to_accept(site, how, encrypts
 
 
 def test_hours_after_renames_and_overwrites_each_loss_counts_once_and_the_undo_leaves_nothing(site):
+    def encrypt_and_leave_notes(site):
+        with site.frozen():  # a watcher that catches up in between would take the later notes for the user's work
+            overwrite(site, [name + ".locked" for name in PHOTOS] + ["note %d" % number for number in range(30)])
+
     if not clocks.LIBRARIES:
         raise LeftOut("needs libfaketime")
     watch(site, start=lambda: clocks.start(site, "-3h"))
     for name in PHOTOS:
         os.rename(site.path("photos", name), site.path("photos", name + ".locked"))
     site.in_sync()
-    attack(site, lambda site: overwrite(site, [name + ".locked" for name in PHOTOS] + ["note %d" % number for number in range(30)]))
+    attack(site, encrypt_and_leave_notes)
     clocks.set_clock(site, "+0")
     undo, = restores(reinstall(site))
     site.start()
