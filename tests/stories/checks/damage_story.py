@@ -212,7 +212,7 @@ def appended_before_a_crash(site, is_torn):
     clients = Clients(site, two(site), knarr={"checkpoint_interval_ms": 600000})
     reads = [Read(client, LARGE + b"tail", is_part) for client in Clients.NAMES[:-1] for is_part in (False, True)]
     for read in reads:
-        put(site, read.name, LARGE)
+        put(site, read.name, read.content.removesuffix(b"tail"))
     site.knarr("config", "reload")  # makes a checkpoint
     for read in reads:
         site.write(ROOT + read.name, "tail", "--append", "--wait")
