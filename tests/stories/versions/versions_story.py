@@ -227,7 +227,11 @@ def test_a_damaged_version_is_refused_or_comes_from_another_backup(site):
     for path in contents:
         has(site.refused("get", path, site.path("got"), "--at", before, "--from", "b"), "is damaged")
         assert not os.path.exists(site.path("got"))
-        assert site.run("cat", path, "--at", before).stdout == contents[path], path
+        read = site.run("cat", path, "--at", before)
+        if AT_WORKERS and read.returncode == 1:  # a far copy is verified on its way, and a stream cannot begin again
+            has(read.stderr.decode(), "The next attempt looks for another copy")
+            read = site.run("cat", path, "--at", before)
+        assert (read.returncode, read.stdout) == (0, contents[path]), path
     has(site.refused("restore", "--from", "b", "removed", "--at", before), "is damaged")
     assert site.run("restore", "removed", "--at", before).returncode == 0
     assert files(site)["removed"] == contents["removed"]
@@ -622,7 +626,7 @@ def test_a_damaged_version_is_repaired_or_is_given_up_alone(site):
     rot(prior(LARGE))
     rot(site.path("b/default/resources/new"), -1)
     rot(prior(b"only"))
-    os.remove(prior(LARGE[1:]))
+    rot(prior(LARGE[1:]))
     has(site.knarr("verify", "--content", code=1), "3 files damaged among the kept versions")
     has(site.knarr("verify", "--repair", code=1), "1 file damaged among the kept versions", "knarr backup prune b")
     site.knarr("backup", "prune", "b", "--yes")
