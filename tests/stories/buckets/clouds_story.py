@@ -80,8 +80,10 @@ class Cloud(contextlib.ExitStack):
     def kill_rclone(self):
         self.shell.run("kill -9 $!; wait")
 
-    def follow_document(self):
+    def follow_document(self, encrypts=False):
         before, after = DOCUMENT.split("## Add the backup")
+        if encrypts:
+            after = re.sub(r"The bucket gets plain files.*\n", "", after)
         self.start_sshd()
         self.shell.compare(before)
         until(lambda: listens(self.s3_port), "rclone listens")
@@ -113,7 +115,7 @@ def served(site, *settings):
         if settings:
             site.knarr("config", "set", *settings)
         site.start()
-        cloud.follow_document()
+        cloud.follow_document(encrypts="encryption.enabled" in settings)
         yield cloud
 
 
