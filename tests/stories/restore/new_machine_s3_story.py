@@ -74,7 +74,8 @@ def test_a_bucket_keeps_the_alarm_of_a_folder(site):
         said = recover(site, service, "%s/%s/alarm" % (service.url, service.bucket), "--key", key)
         site.start()
         assert "folder_lost_files" in health.problems(site)
-        site.knarr(*shlex.split(re.search(r"knarr (restore .*)", said)[1]))
+        for words in re.findall(r"(?m)^ +knarr (restore .*)", said):  # two, if the kill has come before the loss had settled
+            site.knarr(*shlex.split(words))
         assert {name: content_of(site.path("photos", name)) for name in photos} == photos
         health.poll(site, lambda: not health.problems(site), "OK")
 
