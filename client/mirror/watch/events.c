@@ -319,17 +319,32 @@ is_behind(const struct watcher *self)
     return HASH_COUNT(self->paths[URGENT]) >= (is_ending_flush ? 1 : JOBS_MAX);
 }
 
+static int
+count_unread_bytes(const struct watcher *self)
+{
+    int waiting = 0;
+
+    return ioctl(self->inotify, FIONREAD, &waiting) == 0 ? waiting : 0;
+}
+
+bool
+events_are_unread(const struct watcher *self)
+{
+    return count_unread_bytes(self) > 0;
+}
+
 /* Read the whole queue, to have both halves of a rename. */
 static void
 read_events(struct watcher *self)
 {
-    int waiting = 0;
+    int waiting;
     ssize_t got;
 
     if (is_behind(self))
         return;
     self->events_read_ns = checkpoints_now_ns();
-    if (ioctl(self->inotify, FIONREAD, &waiting) != 0 || waiting == 0)
+    waiting = count_unread_bytes(self);
+    if (waiting == 0)
         return;
     self->locks.changed_ns = checkpoints_now_ns();
     self->events = (struct bytes){ memory_new((size_t) waiting), 0, (size_t) waiting };

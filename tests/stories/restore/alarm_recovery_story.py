@@ -9,6 +9,7 @@ import signal
 import pytest
 
 from support import AT_WORKERS, MIB, LeftOut, backup, clocks, content_of, has, health, replace, until
+from support.calls import needs_strace, under_strace
 from support.disks import Mounted, use_up
 from support.new_machine import burn, configure, copy_key, joined_worker, recover
 from support.trees import make
@@ -56,7 +57,8 @@ def rename(site):
 
 
 def attack(site, how=overwrite):
-    how(site)
+    with site.frozen():  # a watcher that catches up in between would take the last files for the user's work
+        how(site)
     site.in_sync()
     health.poll(site, lambda: has_alarm(site), "the alarm")
 
@@ -111,8 +113,7 @@ def test_the_undo_into_a_new_folder_leaves_nothing_to_accept(site, how, encrypts
 
 def test_hours_after_renames_and_overwrites_each_loss_counts_once_and_the_undo_leaves_nothing(site):
     def encrypt_and_leave_notes(site):
-        with site.frozen():  # a watcher that catches up in between would take the later notes for the user's work
-            overwrite(site, [name + ".locked" for name in PHOTOS] + ["note %d" % number for number in range(30)])
+        overwrite(site, [name + ".locked" for name in PHOTOS] + ["note %d" % number for number in range(30)])
 
     if not clocks.LIBRARIES:
         raise LeftOut("needs libfaketime")
@@ -128,6 +129,31 @@ def test_hours_after_renames_and_overwrites_each_loss_counts_once_and_the_undo_l
     has(site.run("status").stdout.decode(), "30 files were removed or replaced")
     site.knarr(*undo)
     ends_with(site, ALL)
+
+
+def test_notes_that_the_watcher_has_not_heard_of_yet_are_no_later_work(site):
+    """The watcher stops while it sends the last file that it knows of, and its next report is due by then."""
+    needs_strace()
+    if AT_WORKERS:
+        raise LeftOut("needs the backups in the server")
+    make(site, ALL, "photos")
+    configure(site, knarr={"folders": [{"path": site.path("photos"), "uri": URI, "external": True}]})
+    site.start()
+    watcher = under_strace(site, "-D", "-etrace=pread64", "-P" + site.path("photos/first note"),
+                           "-einject=pread64:signal=STOP:delay_exit=1100ms:when=1", words=["folder", "watch", site.path("photos")])
+    site.clients.append(watcher)
+    health.ends_ok(site)
+    site.in_sync()
+    overwrite(site, [*PHOTOS, "first note"])
+    until(lambda: b"stopped by SIGSTOP" in content_of(site.path("calls")), "the watcher stops")
+    overwrite(site, ["note"])
+    watcher.send_signal(signal.SIGCONT)
+    until(lambda: os.path.exists(site.path("a/default/resources/photos/note")), "the note is sent without a flush")
+    site.in_sync()
+    health.poll(site, lambda: has_alarm(site), "the alarm")
+    watcher.kill()
+    undo, = restores(reinstall(site))
+    assert "--at" in undo
 
 
 def test_a_refilled_ledger_hides_no_missed_edit(site):
