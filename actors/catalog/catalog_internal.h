@@ -247,7 +247,7 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(RETAINED_AT, "SELECT * FROM retained WHERE path = ?1 ORDER BY seq")                  \
     STATEMENT(RETAINED_BELOW,                                                                      \
         "SELECT * FROM retained WHERE path > ?1 AND path < ?2 ORDER BY path")                      \
-    STATEMENT(RETAINED_WITH, "SELECT * FROM retained WHERE content = ?1")                          \
+    STATEMENT(RETAINED_WITH, "SELECT * FROM retained WHERE content = ?1 ORDER BY id")              \
     STATEMENT(RETAINED_BY, "SELECT * FROM retained WHERE lost_seq = ?1")                           \
     STATEMENT(RETAINED_AFTER, "SELECT * FROM retained WHERE id > ?1 ORDER BY id")                  \
     STATEMENT(RETAINED_OLDEST, RETAINED_FILES)                                                     \

@@ -40,7 +40,7 @@ void catalog_retained_at(struct catalog *, const char *path, catalog_retained_vi
 /* Visit those below `path` in path order, beginning after the path `after`, or "". */
 void catalog_retained_below(struct catalog *, const char *path, const char *after,
     catalog_retained_visit *each, void *context);
-/* Visit the files that may have this content. Compare their hashes. */
+/* Visit the files that may have this content, the oldest first. Compare their hashes. */
 void catalog_retained_with(struct catalog *, const uint8_t hash[static CONTENT_HASH_BYTES],
     catalog_retained_visit *each, void *context);
 void catalog_retained_by(struct catalog *, uint64_t lost_seq, catalog_retained_visit *each,

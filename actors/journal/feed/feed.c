@@ -20,6 +20,22 @@ feed_of(const struct journal *self, unsigned b)
     return &self->feeds->at[b];
 }
 
+uint64_t
+feeds_with_versions(const struct journal *self)
+{
+    uint64_t set = 0;
+
+    for (unsigned b = 0; b < self->backup_count; b++) {
+        const struct conf_backend *backup = &self->conf->backups[b];
+        const struct version_usage *versions = &feed_of(self, b)->versions;
+
+        if (backup->keep_days > 0 || versions->keep_days > 0 ||
+            (backup_has_worker(backup) && !versions->is_known))
+            set |= UINT64_C(1) << b;
+    }
+    return set;
+}
+
 void
 feed_post(struct journal *self, unsigned backup, struct message message, struct body *take)
 {

@@ -42,6 +42,8 @@ struct step;
 
 /* feed.c */
 const struct feed *feed_of(const struct journal *, unsigned backup);
+/* Return the backups that may keep versions. Only a worker knows its own term. */
+uint64_t feeds_with_versions(const struct journal *);
 /* Send a message to the backup, with its serial number. */
 void feed_post(struct journal *, unsigned backup, struct message, struct body *take);
 /* Find the index of a message's sender. False: an earlier ASSIGN, or a removed backup. */

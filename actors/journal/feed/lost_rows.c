@@ -134,7 +134,7 @@ add_loss(void *context, const struct catalog_loss *loss)
 {
     struct ledger_page *self = context;
     struct message_lost_row m = message_of(&loss->row, loss->lost_ns);
-    const bool is_retained =
+    const bool is_retained = !retained_is_empty(self->journal) &&
         catalog_retained_has(self->journal->catalog, retained_name(&loss->row).text);
 
     add_retained_before(self, loss->row.path, m.seq);
@@ -346,7 +346,7 @@ on_past_read(void *arg, struct envelope *envelope)
     struct view packed_row = m->row;
     struct item wanted = {};
     const bool has_row = item_next(&packed_row, &wanted);
-    struct retained_source source;
+    struct retained_source source = {};
     struct catalog_row row;
     struct catalog_loss loss;
     struct bytes packed = {};

@@ -335,15 +335,11 @@ struct taking {
 
 /* Whoever has given each backup a keep_days of 0 wants nothing to stay. */
 static bool
-wants_versions(const struct conf *conf)
+wants_versions(const struct journal *self)
 {
-    const uint64_t receivers = conf_durable_receivers(conf);
+    const uint64_t receivers = conf_durable_receivers(self->conf);
 
-    for (unsigned b = 0; b < conf->backup_count; b++)
-        if ((receivers >> b & 1) &&
-            (conf->backups[b].keep_days > 0 || backup_has_worker(&conf->backups[b])))
-            return true;
-    return receivers == 0;
+    return receivers == 0 || (receivers & feeds_with_versions(self)) != 0;
 }
 
 static bool
@@ -397,7 +393,7 @@ take_rows(struct journal *self, const struct op *op, struct fiber *fiber)
         (op->kind == CHMOD && !op->is_directory);
     struct catalog_row row;
 
-    if (changes_only_file || !may_retain(self) || !wants_versions(self->conf) ||
+    if (changes_only_file || !may_retain(self) || !wants_versions(self) ||
         !touches_folder(self, path))
         return false;
     struct taking taking = { .journal = self, .op = op };
@@ -543,9 +539,24 @@ give_way(void *context, const struct catalog_retained *version)
 }
 
 /*
- * A removed file may keep its blocks for a while, because of its stage or of the file system. We count
- * them as free meanwhile, up to half of the reserve. Otherwise each change would cost further versions.
+ * A removed file may keep its blocks for a while, because of its stage or of the file system, and a file
+ * that gets a new key exists twice. We count those as free meanwhile, up to half of the reserve.
+ * Otherwise each change would cost further versions.
  */
+static struct retained_usage
+excess_of(const struct retained *self, struct space space, uint64_t wanted_bytes)
+{
+    space.free_bytes += MIN(self->is_renewing ? UINT64_MAX : self->unfreed_bytes,
+        space.total_bytes / RETAINED_FREE_PARTS / 2);
+    return retained_excess(space, self->usage, wanted_bytes);
+}
+
+bool
+retained_has_room(struct journal *self, uint64_t bytes)
+{
+    return excess_of(self->retained, primary_space(self), bytes).bytes == 0;
+}
+
 void
 retained_make_room(struct journal *self, uint64_t bytes)
 {
@@ -553,21 +564,18 @@ retained_make_room(struct journal *self, uint64_t bytes)
 
     if (retained->usage.files == 0 || self->replay)
         return;
-    struct space space = primary_space(self);
-    const uint64_t free_bytes = space.free_bytes;
+    const struct space space = primary_space(self);
 
     if (clock_ms() >= retained->unfreed_until_ms)
         retained->unfreed_bytes = 0;
-    space.free_bytes += MIN(retained->unfreed_bytes, space.total_bytes / RETAINED_FREE_PARTS / 2);
-    struct review review = { .journal = self,
-        .excess = retained_excess(space, retained->usage, bytes) };
+    struct review review = { .journal = self, .excess = excess_of(retained, space, bytes) };
 
     if (review.excess.bytes == 0 && review.excess.files == 0)
         return;
     review.alarms = folder_alarms_pack(self);
     catalog_retained_files(self->catalog, review.alarms.length > 0, give_way, &review);
     bytes_free(&review.alarms);
-    const uint64_t expected = free_bytes + retained->unfreed_bytes + review.dropped_bytes;
+    const uint64_t expected = space.free_bytes + retained->unfreed_bytes + review.dropped_bytes;
     const uint64_t found = primary_space(self).free_bytes;
 
     retained->unfreed_bytes = expected - MIN(expected, found);

@@ -53,9 +53,11 @@ uint64_t retained_save(struct journal *);
 struct retained_source {
     char owner[PATH_BYTES_MAX + 1];
     struct catalog_row row; /* without its path and attributes */
+    uint64_t id;            /* of the retained version */
     bool is_present;
 };
 
+/* Find the oldest version with this content, among those after the source's `id`. */
 bool retained_find(struct journal *, const uint8_t hash[static CONTENT_HASH_BYTES],
     struct retained_source *);
 /* Answer with a piece of the version. If the source fails, the request goes on to the verifier. */
@@ -63,9 +65,18 @@ void retained_read(struct journal *, const struct retained_source *, const struc
     struct envelope *take_request);
 void retained_outdate(struct journal *); /* any file may have another encryption now */
 /*
- * Write the outdated files again with the present encryption. A file that cannot be
- * written goes. Returns true while that work goes on.
+ * Write the outdated files again with the present encryption. An unreadable file goes, and one that
+ * cannot be written stays as it is. Returns true while that work goes on.
  */
 bool retained_renew(struct journal *);
+
+/* The files that have stayed outdated since retained_outdate(). */
+struct retained_unrenewed {
+    uint64_t count;
+    char path[PATH_BYTES_MAX + 1]; /* of the last one */
+    enum cause cause;
+};
+
+const struct retained_unrenewed *retained_unrenewed(const struct journal *);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "actors/journal/rows/rows.h"
 #include "actors/reader/content.h"
+#include "backends/place/verification.h"
 #include "base/cleanup.h"
 #include "base/log.h"
 #include "base/memory.h"
@@ -13,10 +14,10 @@
 #include <sys/stat.h>
 
 static void
-describe_source(const struct catalog_row *row, struct retained_source *source)
+describe_source(const struct catalog_retained *version, struct retained_source *source)
 {
-    *source = (struct retained_source){ .row = *row };
-    snprintf(source->owner, sizeof source->owner, "%s", row->path);
+    *source = (struct retained_source){ .row = version->row, .id = version->id };
+    snprintf(source->owner, sizeof source->owner, "%s", version->row.path);
     source->row.path = nullptr;
     source->row.attributes = view_of("");
 }
@@ -32,9 +33,10 @@ take_if_same(void *context, const struct catalog_retained *version)
 {
     struct search *self = context;
 
-    self->is_found = memcmp(version->row.hash, self->hash, CONTENT_HASH_BYTES) == 0;
+    self->is_found = version->id > self->source->id &&
+        memcmp(version->row.hash, self->hash, CONTENT_HASH_BYTES) == 0;
     if (self->is_found)
-        describe_source(&version->row, self->source);
+        describe_source(version, self->source);
     return !self->is_found;
 }
 
@@ -49,7 +51,7 @@ retained_find(struct journal *self, const uint8_t hash[static CONTENT_HASH_BYTES
     return search.is_found;
 }
 
-/* Read a piece. A wrong file never delivers its last one. */
+/* Read a piece. A wrong file delivers none. */
 static enum outcome
 read_piece(struct journal *self, struct fiber *fiber, const struct retained_source *source,
     struct reading *piece, struct report *report)
@@ -67,7 +69,7 @@ read_piece(struct journal *self, struct fiber *fiber, const struct retained_sour
         .plain_size = row.size,
         .may_yield = true };
     const enum outcome outcome = read_verified(&self->retained->verified,
-        primary_place(self, fiber), &reading, &wanted, VERIFIED_FIRST_DISK_BYTES, report);
+        primary_place(self, fiber), &reading, &wanted, UINT64_MAX, report);
 
     piece->got = reading.got;
     return outcome;
@@ -80,6 +82,29 @@ struct past_read {
     struct message_backup_response answer;
     struct envelope *request;
 };
+
+/*
+ * Read a piece from the source, or from any later version with its content.
+ *
+ * Test: test_a_damaged_version_comes_from_another_one_with_its_content, in retained_story.py.
+ */
+static enum outcome
+read_any(struct journal *self, struct fiber *fiber, struct retained_source *source,
+    struct reading *piece, struct report *report)
+{
+    const struct catalog_row wanted = source->row;
+    enum outcome outcome;
+
+    do {
+        outcome = read_piece(self, fiber, source, piece, report);
+        if (outcome == DONE || fiber_is_cancelled(fiber))
+            break;
+        if (!source->is_present)
+            LOG(WARN, "retained_unreadable", "path=%s reason=%s", log_quote(source->owner),
+                log_quote(report->text));
+    } while (retained_find(self, wanted.hash, source));
+    return outcome;
+}
 
 static enum outcome
 read_job(struct fiber *fiber, void *journal, void *take_read, struct report *report)
@@ -94,7 +119,7 @@ read_job(struct fiber *fiber, void *journal, void *take_read, struct report *rep
     struct reading piece = { .offset = length > 0 ? offset : 0,
         .into = buffer,
         .length = MAX(length, 1) };
-    const enum outcome outcome = read_piece(self, fiber, &read->source, &piece, report);
+    const enum outcome outcome = read_any(self, fiber, &read->source, &piece, report);
     struct body body;
 
     if (outcome == DONE && piece.got >= length) {
@@ -102,9 +127,6 @@ read_job(struct fiber *fiber, void *journal, void *take_read, struct report *rep
         host_post(self->host, "router",
             &(struct message){ .tag = BACKUP_RESPONSE, .backup_response = read->answer }, &body);
     } else if (!fiber_is_cancelled(fiber)) {
-        if (!read->source.is_present)
-            LOG(WARN, "retained_unreadable", "path=%s reason=%s", log_quote(read->source.owner),
-                log_quote(report->text));
         host_post(self->host, "verifier", request, envelope_body(read->request));
     }
     envelope_close(&read->request);
@@ -133,26 +155,18 @@ retained_read(struct journal *self, const struct retained_source *source,
 
 /* ---- another encryption ---------------------------------------------------------------------- */
 
-struct renewal {
-    struct retained_source source;
-    uint64_t id; /* 0: no file is left */
-};
-
 static bool
-take_next_file(void *context, const struct catalog_retained *version)
+take_next_file(void *source, const struct catalog_retained *version)
 {
-    struct renewal *self = context;
-
     if (!row_is_file(&version->row))
         return true;
-    describe_source(&version->row, &self->source);
-    self->id = version->id;
+    describe_source(version, source);
     return false;
 }
 
 static enum outcome
 write_again(struct journal *self, struct fiber *fiber, const struct retained_source *source,
-    const char *name, struct report *report)
+    const char *name, bool *is_unreadable, struct report *report)
 {
     AUTO_FREE char *buffer = memory_resize(nullptr, CHUNK_BYTES);
     struct reading piece = { .into = buffer, .length = CHUNK_BYTES };
@@ -173,23 +187,39 @@ write_again(struct journal *self, struct fiber *fiber, const struct retained_sou
         outcome = read_piece(self, fiber, source, &piece, report);
     } while (outcome == DONE && piece.got > 0 &&
         upload_write(&upload, (struct view){ buffer, piece.got }));
+    *is_unreadable = is_wrong_copy(outcome, report) || is_absent(outcome, report) ||
+        (outcome != DONE && report->cause == CAUSE_IO);
     return upload_end(&upload, outcome, report);
 }
 
-/* A version may give way while we write it. Its new file must then go, too. */
+/*
+ * A version may give way while we write it. Its new file must then go, too. A readable file stays after
+ * a failure, because it is the only copy.
+ *
+ * Test: test_a_new_key_costs_no_version_on_a_full_disk, in retained_story.py.
+ */
 static void
 renew_file(struct journal *self, struct fiber *fiber, const struct retained_source *source)
 {
     struct catalog_row row = source->row;
+    struct retained_unrenewed *unrenewed = &self->retained->unrenewed;
     struct report report;
+    bool is_unreadable = false;
 
     row.path = source->owner;
-    const enum outcome outcome =
-        write_again(self, fiber, source, retained_path(&row).text, &report);
+    const enum outcome outcome = retained_has_room(self, row.size)
+        ? write_again(self, fiber, source, retained_path(&row).text, &is_unreadable, &report)
+        : report_set(&report, RETRY, CAUSE_NO_SPACE, "no space for a new copy");
     const bool is_retained = catalog_retained_has(self->catalog, retained_name(&row).text);
 
     if (fiber_is_cancelled(fiber) || (outcome == DONE && is_retained))
         return;
+    if (is_retained && !is_unreadable) {
+        unrenewed->count++;
+        unrenewed->cause = report.cause == CAUSE_NO_SPACE ? CAUSE_NO_SPACE : CAUSE_IO;
+        memcpy(unrenewed->path, source->owner, sizeof unrenewed->path);
+        return;
+    }
     if (is_retained)
         LOG(WARN, "retained_unreadable", "path=%s reason=%s", log_quote(row.path),
             log_quote(report.text));
@@ -204,13 +234,13 @@ renew_job(struct fiber *fiber, void *journal, [[maybe_unused]] void *arg,
     struct retained *retained = self->retained;
 
     while (!fiber_is_cancelled(fiber)) {
-        struct renewal next = {};
+        struct retained_source next = {};
 
         catalog_retained_after(self->catalog, retained->renewed_id, take_next_file, &next);
         if (next.id == 0)
             break;
         retained->renewed_id = next.id;
-        renew_file(self, fiber, &next.source);
+        renew_file(self, fiber, &next);
     }
     retained->is_renewing = false;
     return DONE;
@@ -220,6 +250,13 @@ void
 retained_outdate(struct journal *self)
 {
     self->retained->renewed_id = 0;
+    self->retained->unrenewed.count = 0;
+}
+
+const struct retained_unrenewed *
+retained_unrenewed(const struct journal *self)
+{
+    return &self->retained->unrenewed;
 }
 
 bool

@@ -20,7 +20,8 @@ struct retained {
     struct fibers jobs;
     struct verified_copies verified;
     bool is_renewing;
-    uint64_t renewed_id; /* the versions up to this one have the present encryption */
+    uint64_t renewed_id; /* the versions up to this one have had their turn */
+    struct retained_unrenewed unrenewed;
 };
 
 struct retained_path {
@@ -29,5 +30,6 @@ struct retained_path {
 
 struct retained_path retained_path(const struct catalog_row *);
 void retained_drop(struct journal *, const struct catalog_row *); /* the file and the row */
+bool retained_has_room(struct journal *, uint64_t bytes); /* for a write that costs no version */
 
 #endif

@@ -25,23 +25,6 @@ struct sampling {
     const struct conf_folder *folder;
 };
 
-/* Return the backups that may keep versions. Only a worker knows its own term. */
-static uint64_t
-backups_with_versions(struct journal *self)
-{
-    uint64_t set = 0;
-
-    for (unsigned b = 0; b < self->backup_count; b++) {
-        const struct conf_backend *backup = &self->conf->backups[b];
-        const struct version_usage *versions = &feed_of(self, b)->versions;
-
-        if (backup->keep_days > 0 || versions->keep_days > 0 ||
-            (backup_has_worker(backup) && !versions->is_known))
-            set |= UINT64_C(1) << b;
-    }
-    return set;
-}
-
 static bool
 is_excluded(const struct conf_folder *folder, const char *path)
 {
@@ -102,7 +85,7 @@ bool
 version_gap_find(struct journal *self, const struct conf_folder *folder, struct version_gap *gap)
 {
     struct sampling sampling = { self, gap, self->conf, .folder = folder };
-    const uint64_t keeping = backups_with_versions(self);
+    const uint64_t keeping = feeds_with_versions(self);
 
     if (conf_durable_receivers(self->conf) == 0) /* no_backup is a problem of its own */
         return false;

@@ -221,6 +221,7 @@ describe_obstacle(enum cause cause)
     case CAUSE_NOT_FOUND: return "no watcher can give the primary a real copy of";
     case CAUSE_NETWORK: return "a backup keeps what it excludes until it can check another copy of";
     case CAUSE_DAMAGED: return "no backup has an intact copy of";
+    case CAUSE_IO: return "the primary has failed to write a new copy of";
     default: return "the server has no permission to read";
     }
 }
@@ -280,6 +281,7 @@ on_config_apply_request(void *arg, struct envelope *envelope)
         self->config_apply->renewed = self->config_apply->backoff_ms = 0;
         self->config_apply->due_ms = 0;
         forget_failed(self->config_apply);
+        retained_outdate(self);
     }
     send_answer(self, m->id);
 }
@@ -661,6 +663,10 @@ end_pass(struct journal *self)
     struct config_apply *work = self->config_apply;
 
     if (work->is_clean && !stray_files_may_exist(self)) {
+        const struct retained_unrenewed *unrenewed = retained_unrenewed(self);
+
+        for (uint64_t i = 0; i < unrenewed->count; i++)
+            postpone(work, unrenewed->path, unrenewed->cause);
         feeds_visit_kept_copies(self, postpone_kept_copy, work);
         work->is_done = true;
         journal_touch(self);

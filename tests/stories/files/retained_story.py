@@ -256,6 +256,17 @@ def test_a_forged_row_and_a_damaged_file_give_no_bytes(site):
     same(read("/holiday/deep/c.txt", text), "ANSWER")
 
 
+def test_a_damaged_version_comes_from_another_one_with_its_content(site):
+    begin(site)
+    pause(site)
+    write(site, {"a.jpg": NEW["b.jpg"]}, "first")
+    lose(site, "first")
+    [first] = files(site.path(STORE))
+    import_and_lose(site)
+    damage(site.path(STORE, first), 3)
+    comes_back(site)
+
+
 # ---- time and space ------------------------------------------------------------------------------
 
 
@@ -416,3 +427,24 @@ def test_a_new_key_reaches_the_store(site, command):
     finds_nothing(site, "data")
     assert len(stored(site)) == len(NEW) and not set(before) & set(stored(site))
     comes_back(site)
+
+
+def test_a_new_key_costs_no_version_on_a_full_disk(site):
+    film = photo(3, 30 * MIB)
+    with Mounted(site, "data", 100 * MIB):
+        begin(site, encrypts=True, settings={"checkpoint_interval_ms": 50})
+        pause(site)
+        write(site, {"film": film})
+        lose(site, "film")
+        plug(site)
+        until(lambda: not os.listdir(site.path("data/viking/.knarr-stage")), "a checkpoint")
+        before, space = stored(site), os.statvfs(site.path("data"))
+        with open(site.path("data/filler"), "wb") as filler:
+            os.posix_fallocate(filler.fileno(), 0, space.f_bavail * space.f_frsize - 20 * MIB)
+        has(site.refused("key", "rotate"), "no space for a new copy", "film")
+        assert stored(site) == before
+        os.remove(site.path("data/filler"))
+        site.knarr("config", "apply", "--wait")
+        assert len(stored(site)) == 1 and stored(site) != before
+        site.knarr("restore", site.path("source/film"))
+        assert content_of(site.path("source/film")) == film
