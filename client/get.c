@@ -21,6 +21,7 @@ struct get {
     struct ending ending;
     const char *uri;
     struct view row; /* of an earlier version; or empty */
+    bool may_restart;
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size);
     void *context;
     uint64_t next, end; /* the range without a READ */
@@ -71,7 +72,7 @@ send_read(struct get *self)
     if (self->row.length > 0)
         message = (struct message){ .tag = READ_PAST,
             .read_past = { part->id, view_of(self->uri), view_of(self->options->backup), self->row,
-                part->offset, part->length } };
+                part->offset, part->length, self->may_restart } };
     else if (self->options->backup)
         message = (struct message){
             .tag = READ_COPY,
@@ -258,13 +259,14 @@ knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t leng
 
 enum knarr_outcome
 earlier_get(struct knarr *session, const struct earlier_entry *file, const char *backup,
-    uint64_t offset, uint64_t length,
+    enum earlier_use use, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     struct knarr_result *result)
 {
     const struct knarr_read_options options = { .backup = backup ? backup : "" };
 
-    return get_range((struct get){ session, .uri = file->path, .row = file->row, .take = take,
-                         .context = context, .options = &options },
+    return get_range((struct get){ session, .uri = file->path, .row = file->row,
+                         .may_restart = use == EARLIER_DRAFT, .take = take, .context = context,
+                         .options = &options },
         offset, length, result);
 }

@@ -536,33 +536,54 @@ struct download {
     void *context;
     struct knarr_result *result;
     struct knarr_entry present; /* on the primary */
+    enum earlier_use use;
 };
 
-/* Read from the primary if its file has that content. A result has a source from its first byte on. */
+static void
+read_present(const struct download *self)
+{
+    knarr_get(self->knarr, self->uri, self->offset, self->length, self->take, self->context,
+        &(struct knarr_read_options){ KNARR_PRIMARY, .verifies = true,
+            .version = self->present.version },
+        self->result);
+}
+
+/* A result has a source from its first byte on. */
+static bool
+has_no_bytes(const struct knarr_result *result)
+{
+    return result->outcome != KNARR_DONE && !*result->source;
+}
+
+/*
+ * Read from the primary if its file has that content. A placeholder may stand for a far copy that is
+ * verified only on its way, so a stream tries it last.
+ */
 static bool
 read_version_of(void *context, const struct earlier_entry *found)
 {
     const struct download *self = context;
-    const struct knarr_read_options primary = { KNARR_PRIMARY, .verifies = true,
-        .version = self->present.version };
+    const bool is_present_last = self->use == EARLIER_STREAM && self->present.is_placeholder;
 
     if (!found->exists || found->entry.is_directory)
         return true;
-    if (found->has_hash)
-        knarr_get(self->knarr, self->uri, self->offset, self->length, self->take, self->context,
-            &primary, self->result);
-    if (self->result->outcome != KNARR_DONE && !*self->result->source)
-        earlier_get(self->knarr, found, past.time.backup, self->offset, self->length, self->take,
-            self->context, self->result);
+    if (found->has_hash && !is_present_last)
+        read_present(self);
+    if (has_no_bytes(self->result))
+        earlier_get(self->knarr, found, past.time.backup, self->use, self->offset, self->length,
+            self->take, self->context, self->result);
+    if (found->has_hash && is_present_last && has_no_bytes(self->result))
+        read_present(self);
     return true;
 }
 
 enum knarr_outcome
-past_get(struct knarr *knarr, const char *uri, uint64_t offset, uint64_t length,
-    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_read_options *read_options, struct knarr_result *result)
+past_get(struct knarr *knarr, const char *uri, enum earlier_use use, uint64_t offset,
+    uint64_t length, bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
+    void *context, const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    struct download self = { knarr, uri, offset, length, take, context, .result = result };
+    struct download self = { knarr, uri, offset, length, take, context, .result = result,
+        .use = use };
     char path[PATH_BYTES_MAX + 1];
     uint8_t hash[CONTENT_HASH_BYTES] = { 0 };
     struct earlier_listing listing = { past.time, path, SCOPE_PATH, read_version_of,

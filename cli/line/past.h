@@ -31,9 +31,9 @@ enum knarr_outcome past_stat(struct knarr *, const char *uri, knarr_found *, voi
     struct knarr_result *);
 enum knarr_outcome past_ls(struct knarr *, const char *uri, uint64_t depth, bool hidden,
     knarr_found *, void *context, struct knarr_result *);
-enum knarr_outcome past_get(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
-    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
-    const struct knarr_read_options *, struct knarr_result *);
+enum knarr_outcome past_get(struct knarr *, const char *uri, enum earlier_use, uint64_t offset,
+    uint64_t length, bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
+    void *context, const struct knarr_read_options *, struct knarr_result *);
 /* For a download with --at. A directory whose mode is not known is closed to group and others. */
 enum knarr_outcome past_stat_for_download(struct knarr *, const char *uri, knarr_found *,
     void *context, struct knarr_result *);

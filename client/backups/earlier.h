@@ -133,12 +133,18 @@ struct earlier_deletion earlier_before_deletion(struct knarr *, struct earlier_t
 uint64_t earlier_before_accident(struct knarr *, struct earlier_time, const char *path,
     uint64_t intact_ns, bool *is_certain, struct knarr_result *);
 
+/* What the caller of earlier_get() does with the bytes. */
+enum earlier_use {
+    EARLIER_STREAM, /* passes them on, so the server verifies the whole copy first */
+    EARLIER_DRAFT,  /* discards them after KNARR_RETRY with the cause "damaged", and begins again */
+};
+
 /*
  * Read a version like knarr_get(), from the named backup or, with NULL, from any. If `offset` is
  * the file's size, the server only verifies the copy, and sends no bytes.
  */
 enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, const char *backup,
-    uint64_t offset, uint64_t length,
+    enum earlier_use, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     struct knarr_result *);
 

@@ -81,8 +81,8 @@ verify_copy(void *comparison, const struct earlier_entry *found)
     struct knarr_result result = { .outcome = KNARR_DONE };
 
     if (self->backup && found->has_hash && !found->is_excluded)
-        self->is_same = earlier_get(self->rollback->reader, found, self->backup, found->entry.size,
-                            0, NULL, NULL, &result) == KNARR_DONE;
+        self->is_same = earlier_get(self->rollback->reader, found, self->backup, EARLIER_DRAFT,
+                            found->entry.size, 0, NULL, NULL, &result) == KNARR_DONE;
     knarr_result_clear(&result);
     return true;
 }
@@ -229,7 +229,7 @@ read_more(void *file, void *into, size_t capacity)
     self->into = into;
     if (self->offset < self->earlier->entry.size &&
         earlier_get(self->rollback->reader, self->earlier, self->rollback->time.backup,
-            self->offset, capacity, take_bytes, self, &self->read) != KNARR_DONE)
+            EARLIER_DRAFT, self->offset, capacity, take_bytes, self, &self->read) != KNARR_DONE)
         return -1;
     return self->into - (char *) into;
 }

@@ -11,6 +11,7 @@
  */
 
 #include "base/names/uri.h"
+#include "client/backups/earlier.h"
 #include "client/knarr.h"
 #include "client/tree/local.h"
 
@@ -21,7 +22,8 @@ struct past_reader {
     /* Lists one level, with the hidden entries. */
     enum knarr_outcome (*list)(struct knarr *, const char *uri, knarr_found *, void *context,
         struct knarr_result *);
-    enum knarr_outcome (*get)(struct knarr *, const char *uri, uint64_t offset, uint64_t length,
+    enum knarr_outcome (*get)(struct knarr *, const char *uri, enum earlier_use, uint64_t offset,
+        uint64_t length,
         bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
         const struct knarr_read_options *, struct knarr_result *);
     /* Is asked before a download replaces a local entry. If it refuses, it fills in the result. */

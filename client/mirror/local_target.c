@@ -85,7 +85,11 @@ fetch(struct local_target *self, struct knarr *knarr, const char *uri, uint64_t 
 {
     const struct past_reader *past = self->frontend->past;
 
-    (past ? past->get : knarr_get)(knarr, uri, offset, length, take, self, read_options, result);
+    if (past)
+        past->get(knarr, uri, self->stream ? EARLIER_STREAM : EARLIER_DRAFT, offset, length, take,
+            self, read_options, result);
+    else
+        knarr_get(knarr, uri, offset, length, take, self, read_options, result);
 }
 
 /* ---- streams ----------------------------------------------------------------------------- */

@@ -180,8 +180,8 @@ step_read(struct step *self, uint64_t offset, uint64_t length,
 
     knarr_result_clear(&self->result);
     if (self->earlier)
-        earlier_get(self->rollback.reader, self->earlier, self->rollback.time.backup, offset,
-            length, take, context, &self->result);
+        earlier_get(self->rollback.reader, self->earlier, self->rollback.time.backup, EARLIER_DRAFT,
+            offset, length, take, context, &self->result);
     else if (knarr_get(connection_for_uris(self), self->uri, offset, length, take, context, &fresh,
                  &self->result) == KNARR_DONE)
         check_primary_again(self);

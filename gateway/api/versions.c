@@ -254,8 +254,8 @@ download_more(struct request *request, void *download, char *into, size_t capaci
     if (self->offset >= self->size)
         return 0;
     self->piece = (struct bytes){ .at = into, .capacity = capacity };
-    if (earlier_get(request->knarr, &version, NULL, self->offset, capacity, take_piece, self,
-            &result) != KNARR_DONE) {
+    if (earlier_get(request->knarr, &version, NULL, EARLIER_STREAM, self->offset, capacity,
+            take_piece, self, &result) != KNARR_DONE) {
         answer_failure(request, &result, NULL);
         return -1;
     }

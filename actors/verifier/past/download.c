@@ -6,20 +6,25 @@
  * search begins again. We first ask each backup for its own copies of that change, and only then by
  * the hash, which needs evidence (evidence.c).
  *
- * A source is verified before its first byte leaves, unless a second transfer is costly. The pieces
- * are also hashed on the way, so a wrong source loses its last piece. The next download of that
- * version then verifies each source first. So do a repair, and a read that skips bytes.
+ * A source is verified before its first byte leaves, and a far one waits in a spool meanwhile. Only
+ * a client that can begin again gets a far or huge source unverified. The pieces are always hashed on
+ * the way, so a wrong source loses its last piece. The next download of that version then verifies
+ * each source first. So does a read that skips bytes.
  */
 #include "actors/verifier/past/histories.h"
 
+#include "actors/encryption/spool.h"
 #include "actors/reader/content.h"
 #include "backends/place/verified_read.h"
 #include "backends/request.h"
+#include "base/clock.h"
 
 #include <sys/param.h>
 #include <utlist.h>
 
 enum { DOWNLOADS_MAX = 64 };
+
+constexpr uint64_t SPOOL_IDLE_MS = 60000; /* a client does not say that it has given up */
 
 /* What we ask the backups for, in this order. */
 enum question {
@@ -34,17 +39,18 @@ struct source_file {
     bool decrypts, is_verified;
     bool is_other_form; /* the item's hash counts, not the row's hash */
     uint64_t version, ahead_key;
+    struct spool *spool; /* with the verified content; or nullptr */
 };
 
 struct download {
     struct download *prev, *next;
-    struct bytes key; /* the packed row, and the name of the backup */
+    struct bytes key; /* the packed row, the name of the backup, and `may_restart` */
     struct item wanted;
     struct sought_content content; /* without a path as long as we have no evidence */
     struct waiter *lock;
     struct source_file source;
     struct content_hash *hash; /* of the first `hashed` bytes that have left */
-    uint64_t hashed;
+    uint64_t hashed, used_ms;
     bool has_unverified; /* pieces have left before the verification of their source */
     bool verifies_first; /* even a costly source */
 };
@@ -56,7 +62,7 @@ struct piece_read {
     uint64_t offset;
     size_t length;
     char *buffer;
-    bool is_for_repair;
+    bool is_for_repair, may_spool;
     bool is_lost_row;      /* the primary remembers the version, and so vouches for its hash */
     struct report failure; /* the most telling so far */
 };
@@ -72,6 +78,7 @@ drop_oldest(struct histories *histories)
     bytes_free(&oldest->key);
     item_fini(&oldest->wanted);
     item_fini(&oldest->source.item);
+    spool_close(&oldest->source.spool);
     content_hash_free(&oldest->hash);
     free(oldest);
 }
@@ -81,6 +88,22 @@ downloads_drop(struct histories *histories)
 {
     while (histories->downloads)
         drop_oldest(histories);
+}
+
+uint64_t
+downloads_close_idle(struct histories *histories)
+{
+    uint64_t due_ms = UINT64_MAX;
+
+    for (struct download *self = histories->downloads; self; self = self->next) {
+        if (!self->source.spool || self->lock)
+            continue;
+        if (clock_ms() >= self->used_ms + SPOOL_IDLE_MS)
+            spool_close(&self->source.spool);
+        else
+            due_ms = MIN(due_ms, self->used_ms + SPOOL_IDLE_MS);
+    }
+    return due_ms;
 }
 
 static struct download *
@@ -95,6 +118,7 @@ download_of(struct histories *histories, const struct message_read_past *m)
         drop_oldest(histories);
     bytes_add(&key, m->row);
     bytes_add(&key, m->backup);
+    bytes_add(&key, view_of(m->may_restart ? "1" : "0"));
     for (self = histories->downloads;
          self && !view_equal(bytes_view(&self->key), bytes_view(&key));)
         self = self->next;
@@ -171,6 +195,14 @@ fetch(struct piece_read *read, uint64_t offset, size_t length)
     return false;
 }
 
+/* Read the piece that the request asks for. */
+static bool
+fetch_piece(struct piece_read *read)
+{
+    return spool_read(&read->download->source.spool, read->offset, read->buffer, read->length) ||
+        fetch(read, read->offset, read->length);
+}
+
 static bool
 verify(struct piece_read *read)
 {
@@ -179,15 +211,20 @@ verify(struct piece_read *read)
     struct content_hash *hash = content_hash_new();
     bool is_readable = true;
 
+    if (read->may_spool && self->source.backup->route.is_far)
+        self->source.spool = spool_open(size);
     for (uint64_t offset = 0; offset < size && is_readable; offset += CHUNK_BYTES) {
         const size_t length = (size_t) MIN(size - offset, CHUNK_BYTES);
 
         is_readable = fetch(read, offset, length);
         content_hash_add(hash, read->buffer, is_readable ? length : 0);
+        spool_write(&self->source.spool, offset, read->buffer, is_readable ? length : 0);
     }
     self->source.is_verified = is_readable && is_right(self, hash);
     if (is_readable && !self->source.is_verified)
         note_damage(read);
+    if (!self->source.is_verified)
+        spool_close(&self->source.spool);
     content_hash_free(&hash);
     return self->source.is_verified;
 }
@@ -204,14 +241,14 @@ try_source(struct piece_read *read, bool decrypts)
         decrypts != copy_is_plain(copy) && !self->verifies_first;
     const bool is_costly = source->backup->route.is_far || size > VERIFIED_FIRST_DISK_BYTES;
 
+    spool_close(&source->spool);
     source->decrypts = decrypts;
     source->is_verified = false;
     source->version = 0;
     source->ahead_key = ahead_key_new();
     if (read->length == size)
         return verify(read);
-    return ((is_likely && is_costly && read->offset == 0) || verify(read)) &&
-        fetch(read, read->offset, read->length);
+    return ((is_likely && is_costly && read->offset == 0) || verify(read)) && fetch_piece(read);
 }
 
 /* ---- all sources ---------------------------------------------------------------------------- */
@@ -340,7 +377,7 @@ read_piece(struct histories *histories, struct piece_read *read, const struct me
     const bool continues = self->source.backup && read->offset > 0 && read->length > 0 &&
         (self->source.is_verified || read->offset == self->hashed);
 
-    if (!(continues && fetch(read, read->offset, read->length)) && !find_source(histories, read, m))
+    if (!(continues && fetch_piece(read)) && !find_source(histories, read, m))
         return report_set(report, REFUSED, CAUSE_DAMAGED, "no backup has this version of %s%s%s",
             path_excerpt(self->wanted.path).text, read->failure.text[0] ? ": " : "",
             read->failure.text);
@@ -382,8 +419,8 @@ request_of(const struct message *message)
 
     if (message->tag == READ_PAST)
         return message->read_past;
-    return (
-        struct message_read_past){ m->request, m->path, view_of(""), m->row, m->offset, m->length };
+    return (struct message_read_past){ m->request, m->path, view_of(""), m->row, m->offset,
+        .length = m->length };
 }
 
 enum outcome
@@ -401,11 +438,13 @@ download_job(struct fiber *fiber, void *owner, void *take_envelope, struct repor
     enum outcome outcome;
 
     *report = (struct report){ .cause = CAUSE_NONE };
-    self->verifies_first |= read.is_for_repair;
+    self->verifies_first |= !m->may_restart;
     read.is_lost_row = m->backup.length == 0 &&
         evidence_of_primary(body_view(envelope_body(envelope)), histories->conf->keys,
             &self->wanted, &self->content);
     read.length = (size_t) MIN(MIN(m->length, CHUNK_BYTES), row->size - read.offset);
+    read.may_spool =
+        !m->may_restart && !read.is_for_repair && read.length > 0 && read.length < row->size;
     if (!pool_lock(&self->lock, &waiter))
         outcome = report_cancelled(report);
     else if (row->kind != PUT || !view_equal(row->path, m->path))
@@ -414,6 +453,9 @@ download_job(struct fiber *fiber, void *owner, void *take_envelope, struct repor
     else
         outcome = read_piece(histories, &read, m, report);
     send_piece(histories, &read, m, outcome, report);
+    if (read.offset + read.length == row->size)
+        spool_close(&self->source.spool);
+    self->used_ms = clock_ms();
     pool_unlock(&self->lock, &waiter);
     free(read.buffer);
     envelope_close(&envelope);

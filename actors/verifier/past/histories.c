@@ -122,6 +122,7 @@ histories_work(struct histories *self)
 {
     if (fibers_resume(&self->reads))
         host_wake_at(self->host, 0);
+    host_wake_at(self->host, downloads_close_idle(self));
 }
 
 bool

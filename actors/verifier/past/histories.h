@@ -57,6 +57,7 @@ enum outcome histories_ask(struct histories_backup *, struct fiber *, struct vie
     struct bytes *answer, struct report *);
 fiber_job listing_job, download_job; /* each takes an envelope */
 void downloads_drop(struct histories *);
+uint64_t downloads_close_idle(struct histories *); /* their spools; returns the next due time */
 /* Return true if the LOST_ROW, or the backup, has this row of the path, and describe the content. */
 bool evidence_of_primary(struct view lost_row, struct keys *, const struct item *wanted,
     struct sought_content *);

@@ -4,6 +4,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/system/nofollow.h"
+#include "base/system/temporary.h"
 #include "client/mirror/sqlite/decide.h"
 #include "client/mirror/sqlite/logs.h"
 
@@ -80,14 +81,6 @@ fail_to_read(struct snapshot *self, const struct snapshot_part *part)
 
 /* ---- the copies ------------------------------------------------------------------------------ */
 
-static const char *
-temporary_directory(void)
-{
-    const char *directory = getenv("TMPDIR");
-
-    return directory && *directory ? directory : "/var/tmp";
-}
-
 static enum snapshot_outcome
 fail_to_copy(struct snapshot *self, const struct snapshot_part *part)
 {
@@ -120,9 +113,7 @@ prepare_copy(struct snapshot_part *part)
         close_copy(part);
     part->is_copy_in_memory = is_small;
     if (part->copy < 0)
-        part->copy = is_small
-            ? memfd_create("database", MFD_CLOEXEC)
-            : disk->openat(AT_FDCWD, temporary_directory(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+        part->copy = is_small ? memfd_create("database", MFD_CLOEXEC) : temporary_open();
     return part->copy >= 0 && (is_small || has_room(part->copy, part->size)) &&
         disk->truncate(part->copy, (off_t) part->size) == 0;
 }

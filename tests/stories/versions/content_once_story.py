@@ -1,6 +1,7 @@
 """A restore downloads each file once from a bucket or a worker, and still never completes a wrong one."""
 
 import contextlib
+import glob
 import os
 import select
 import shutil
@@ -9,7 +10,7 @@ import threading
 
 import pytest
 
-from support import MIB, backup, content_of, same, tree, until
+from support import MIB, backup, content_of, needs_root, same, tree, until
 from support.buckets import store
 from support.costs import Meter
 from support.encryption import configure
@@ -180,6 +181,45 @@ def test_a_wrong_copy_leads_to_another_one(site, command, as_version):
     assert content_of(site.path("out" if command == "get" else "source/film.mp4")) == FILM
 
 
+@pytest.mark.parametrize("case", ("removed", "placeholder", "part", "no temporary directory"))
+def test_a_stream_of_a_version_has_the_good_copy_at_once(site, case):
+    if case == "no temporary directory":
+        site.server_environment["TMPDIR"] = site.path("absent")
+    two_workers(site)
+    options = lose_film(site, as_version=case != "placeholder") or ["--at", now()]
+    forge(copy_of_film(site, "far"), 5)
+    size = MIB if case == "part" else len(FILM)
+    done = site.run("cat", URI + "/film.mp4", *options, *(["--limit", str(size)] if case == "part" else []))
+    assert (done.returncode, done.stdout == FILM[:size]) == (0, True), done.stderr
+
+
+def spools(site):
+    """Return the server's open files in its temporary directory."""
+    found = []
+    for path in glob.glob("/proc/%d/fd/*" % site.servers[-1].pid):
+        with contextlib.suppress(FileNotFoundError):
+            found += [path] if os.readlink(path).startswith(site.path("temporary")) else []
+    return found
+
+
+@pytest.mark.parametrize("encrypts", (False, True))
+def test_a_stream_of_a_version_is_downloaded_once_and_leaves_no_plain_text(site, request, encrypts):
+    needs_root()  # the server hides its open files
+    film = FILES["film.mp4"]
+    os.mkdir(site.path("temporary"))
+    site.server_environment["TMPDIR"] = site.path("temporary")
+    with far_backup(site, request, "worker", encrypts) as sent:
+        options = ["--at", moment(site), "--from", "far"]
+        before = sent()
+        reading = site.start_client("cat", URI + "/film.mp4", *options)
+        begin = reading.stdout.read(10)  # the full pipe now holds the command at its first pieces
+        [spooled] = map(content_of, spools(site))
+        assert len(spooled) == len(film) and film[MIB:MIB + 64] not in spooled
+        assert begin + reading.stdout.read() == film and reading.wait() == 0
+        assert len(film) <= sent() - before < 1.1 * len(film)
+        until(lambda: not spools(site), "the spool is closed")
+
+
 @pytest.mark.parametrize("as_version", (False, True))
 def test_no_file_is_complete_if_all_copies_are_wrong(site, as_version):
     two_workers(site)
@@ -188,7 +228,7 @@ def test_no_file_is_complete_if_all_copies_are_wrong(site, as_version):
         forge(copy_of_film(site, place), 5)
     for _ in range(2):
         done = site.run("cat", URI + "/film.mp4", *options)
-        assert done.returncode != 0 and len(done.stdout) < len(FILM)
+        assert done.returncode != 0 and len(done.stdout) < (1 if as_version else len(FILM))
 
 
 def test_a_wrong_beginning_is_not_completed_from_another_backup(site):

@@ -228,9 +228,6 @@ def test_a_damaged_version_is_refused_or_comes_from_another_backup(site):
         has(site.refused("get", path, site.path("got"), "--at", before, "--from", "b"), "is damaged")
         assert not os.path.exists(site.path("got"))
         read = site.run("cat", path, "--at", before)
-        if AT_WORKERS and read.returncode == 1:  # a far copy is verified on its way, and a stream cannot begin again
-            has(read.stderr.decode(), "The next attempt looks for another copy")
-            read = site.run("cat", path, "--at", before)
         assert (read.returncode, read.stdout) == (0, contents[path]), path
     has(site.refused("restore", "--from", "b", "removed", "--at", before), "is damaged")
     assert site.run("restore", "removed", "--at", before).returncode == 0
