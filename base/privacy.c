@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 constexpr size_t OWNER_BYTES_MAX = 255;
-constexpr size_t LIST_BYTES_MAX = 16 << 20;
 
 void
 privacy_append(struct bytes *marks, struct privacy_mark mark)
@@ -130,14 +129,26 @@ privacy_closed(struct view marks, struct visitor visitor, const char *account, c
     return closed;
 }
 
-bool
-privacy_read(const char *workspace, struct bytes *marks)
+static bool
+read_list(const char *directory, const char *file, struct bytes *marks)
 {
-    AUTO_FREE char *path = memory_print("%s" PRIVACY_FILE, workspace);
+    AUTO_FREE char *path = memory_print("%s%s", directory, file);
     size_t length = 0;
-    AUTO_FREE char *text = disk_read_file(path, LIST_BYTES_MAX, &length);
+    AUTO_FREE char *text = disk_read_file(path, PRIVACY_LIST_BYTES_MAX, &length);
 
     if (text)
         bytes_add(marks, (struct view){ text, length });
     return text;
+}
+
+bool
+privacy_read(const char *workspace, struct bytes *marks)
+{
+    return read_list(workspace, PRIVACY_FILE, marks);
+}
+
+bool
+privacy_read_primary(const char *directory, struct bytes *marks)
+{
+    return read_list(directory, "/" PRIVACY_PRIMARY_NAME, marks);
 }

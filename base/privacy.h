@@ -18,7 +18,7 @@
  *
  * The journal keeps the marks (actors/journal/rows/folder_owners.c), and the router enforces them
  * (actors/router/privacy.c). A copy of the list in the workspace serves gateways and commands, and the
- * router at its start.
+ * router at its start. Another one on the primary outlasts the workspace.
  */
 
 #include "base/bytes.h"
@@ -27,6 +27,9 @@
 
 #define PRIVACY_DIRECTORY "/.knarr/private" /* in the workspace */
 #define PRIVACY_FILE PRIVACY_DIRECTORY "/marks"
+
+#define PRIVACY_PRIMARY_NAME ".knarr-private" /* the same list, at the top of the primary */
+constexpr size_t PRIVACY_LIST_BYTES_MAX = 16 << 20;
 
 /* With the URI of a closed top. */
 #define PRIVACY_REFUSAL "%.300s is the copy of a watched folder, and private to its owner"
@@ -67,5 +70,6 @@ bool privacy_is_owner_name(struct view);
 
 /* Read the list in the workspace. False: it is missing or unreadable, so any path may be private. */
 bool privacy_read(const char *workspace, struct bytes *marks);
+bool privacy_read_primary(const char *directory, struct bytes *marks); /* false: see errno */
 
 #endif

@@ -188,14 +188,14 @@ open_rows(struct journal *self, struct report *report)
 {
     const struct encrypted_args *encrypted = &self->primary_args.encrypted;
     const enum scan scan = has_lost_all(self) ? SCAN_REPLACES : SCAN_NONE;
-    const enum outcome outcome =
+    enum outcome outcome =
         catalog_use_keys(self->catalog, encrypted->keys, is_encrypting(encrypted), report);
 
+    if (outcome == DONE && catalog_number(self->catalog, EPOCH) == 0)
+        outcome = folder_owners_inherit_lists(self, report);
     if (outcome != DONE)
         return outcome;
     folder_alarms_load(self);
-    if (catalog_number(self->catalog, EPOCH) == 0)
-        folder_owners_inherit_list(self);
     folder_owners_follow_conf(self);
     return journal_expect_scan(self->catalog, scan, report);
 }

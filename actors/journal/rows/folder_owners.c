@@ -13,8 +13,8 @@
  *
  * Until then, only those who reach all marks reach this one.
  *
- * A new catalog inherits the marks of the workspace's list, and of each backup's record. A backup may be
- * outdated or hostile, so its marks are only *reported*, and never open anything:
+ * A new catalog inherits the marks of the workspace's list, of the primary's, and of each backup's record.
+ * A backup may be outdated or hostile, so its marks are only *reported*, and never open anything:
  *
  *     a mark of a record                                   is
  *     at or below a folder that ov.conf has, or has had    ignored, so what was shared stays shared
@@ -27,6 +27,7 @@
 
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/core/op.h"
+#include "actors/journal/rows/primary_marks.h"
 #include "base/attributes.h"
 #include "base/cleanup.h"
 #include "base/disk.h"
@@ -122,12 +123,17 @@ publish(struct journal *self, bool is_start)
     struct bytes *published = &self->privacy_marks;
     struct bytes marks = read_marks(self->catalog);
     const bool has_changed = !view_equal(bytes_view(&marks), bytes_view(published));
+    struct report report;
     struct body body;
 
     bytes_free(published);
     *published = marks;
     if (!has_changed && !is_start)
         return;
+    if ((has_changed ||
+            self->conf->folder_count > 0) && /* a start may have taken the last one off */
+        primary_marks_write(self, bytes_view(&marks), &report) != DONE)
+        LOG(WARN, "marks_unsaved", "reason=%s", log_quote(report.text));
     if ((write_list(self, bytes_view(&marks)) || self->conf->folder_count == 0) && !has_changed)
         return;
     if (marks.length > 0 && self->primary_directory)
@@ -320,18 +326,31 @@ inherit(struct journal *self, struct view marks, enum mark_state state)
     }
 }
 
-void
-folder_owners_inherit_list(struct journal *self)
+static void
+inherit_list(struct journal *self, struct view list)
 {
-    [[gnu::cleanup(bytes_free)]] struct bytes list = {}, marks = {};
+    [[gnu::cleanup(bytes_free)]] struct bytes marks = {};
     struct privacy_mark mark;
 
-    privacy_read(self->conf->workspace, &list);
-    for (struct view rest = bytes_view(&list); privacy_next(&rest, &mark);)
+    while (privacy_next(&list, &mark))
         if (!path_flaw(view_of(mark.path)) && /* the list may be as damaged as the catalog was */
             (!*mark.owner || privacy_is_owner_name(view_of(mark.owner))))
             privacy_append(&marks, mark);
     inherit(self, bytes_view(&marks), MARK_CERTAIN);
+}
+
+enum outcome
+folder_owners_inherit_lists(struct journal *self, struct report *report)
+{
+    [[gnu::cleanup(bytes_free)]] struct bytes workspace = {}, primary = {};
+    const enum outcome outcome = primary_marks_read(self, &primary, report);
+
+    if (outcome != DONE)
+        return outcome;
+    privacy_read(self->conf->workspace, &workspace);
+    inherit_list(self, bytes_view(&workspace));
+    inherit_list(self, bytes_view(&primary));
+    return DONE;
 }
 
 void

@@ -9,8 +9,8 @@
 void folder_owners_follow_conf(struct journal *);
 void folder_owners_follow_leader(struct journal *);                /* after a SHARED */
 void folder_owners_follow_op(struct journal *, const struct op *); /* before the rows get it */
-/* Add the marks of the workspace's list to a new catalog. Call before folder_owners_follow_conf(). */
-void folder_owners_inherit_list(struct journal *);
+/* Give a new catalog the marks of the workspace and the primary, before folder_owners_follow_conf(). */
+enum outcome folder_owners_inherit_lists(struct journal *, struct report *);
 /* Add the marks of a backup's record. */
 void folder_owners_inherit(struct journal *, struct view marks);
 /* Return true if ov.conf has had a folder at or above this path since the catalog was made. */

@@ -9,6 +9,14 @@
 
 #include <sys/stat.h>
 
+/* If the workspace has lost its list, the next start will take the primary's. */
+static void
+read_marks(const struct conf *conf, struct bytes *marks)
+{
+    if (!privacy_read(conf->workspace, marks) && *conf->primary.place == '/')
+        privacy_read_primary(conf->primary.place, marks);
+}
+
 /*
  * Two people often call their folders "Documents". The second must not get the copy that the first has
  * left behind, and neither may everybody.
@@ -21,7 +29,7 @@ check_former_owners(const struct conf *conf, const char *target, const char *own
     struct privacy_mark mark;
     char uri[URI_BYTES_MAX + 1];
 
-    privacy_read(conf->workspace, &marks);
+    read_marks(conf, &marks);
     for (struct view rest = bytes_view(&marks); privacy_next(&rest, &mark);) {
         const bool is_above = path_is_under(view_of(target), view_of(mark.path));
 
@@ -73,7 +81,7 @@ folder_has_other_owner(const struct conf *conf, const struct conf_folder *folder
         return false;
     if (folder->owner)
         return strcmp(folder->owner, owner) != 0;
-    privacy_read(conf->workspace, &marks);
+    read_marks(conf, &marks);
     const char *known = privacy_owner_at(bytes_view(&marks), folder->target);
 
     return known && *known && strcmp(known, owner) != 0;

@@ -266,6 +266,7 @@ def test_a_new_catalog_takes_the_marks_of_the_workspaces_list(site, lost):
     remove_folder(site)
     site.stop()
     os.remove(record_file(site))
+    os.remove(site.path("data/viking/.knarr-private"))
     lose_catalog(site, lost)
     site.start()
     if lost.endswith("place"):
@@ -273,11 +274,53 @@ def test_a_new_catalog_takes_the_marks_of_the_workspaces_list(site, lost):
     until(lambda: os.path.exists(record_file(site)) and PATH.encode() in content_of(record_file(site)), "the backup has the mark")
 
 
+def lose_both_lists(site):
+    """Only the backups still know which copies are private."""
+    os.remove(site.path("data/viking/.knarr-private"))
+    site.import_without_backups()
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_a_copy_stays_private_without_the_workspace_and_without_a_backup(site, is_running):
+    remove_folder(site)
+    site.stop()
+    shutil.rmtree(site.path("data/.knarr"))
+    site.configure([])
+    if is_running:
+        site.start()
+        expect_private(site)
+        assert run(site, BOB, "cat", "open.txt").returncode == 0
+    own = make_folder(site, "bob/docs", BOB)
+    has(site.refused("folder", "add", own, "--external"), "whose folder it was")
+    site.knarr("folder", "add", own, "--external", "--shared", "--yes")
+    if not is_running:
+        site.start()
+    site.knarr("folder", "remove", own)
+    site.stop()
+    shutil.rmtree(site.path("data/.knarr"))
+    site.start()
+    assert run(site, BOB, "cat", URI + "/letters/lover.txt").stdout == SECRET
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("site", ["bucket"], indirect=True)
+def test_a_primary_in_a_bucket_keeps_the_marks(site):
+    make(site, FILES, "docs")
+    site.configure([])
+    site.start()
+    site.knarr("folder", "add", site.path("docs"), "--external", "--yes")
+    site.knarr("folder", "remove", site.path("docs"))
+    site.stop()
+    shutil.rmtree(site.path("data/.knarr"))
+    site.start()
+    assert PATH.encode() in content_of(site.path("data/.knarr/private/marks"))
+
+
 def test_a_new_catalog_takes_the_marks_of_a_backups_record(site):
     remove_folder(site)
     site.stop()
     for _ in range(2):  # the record that replaces the first one has the mark, too
-        site.import_without_backups()
+        lose_both_lists(site)
         site.start()
         assert run(site, BOB, "versions", URI + "/letters/lover.txt").returncode == 1
         site.in_sync()
@@ -289,7 +332,7 @@ def test_a_new_catalog_takes_the_marks_of_a_backups_record(site):
 def test_a_closed_backup_shows_its_marks_before_its_past(site):
     remove_folder(site)
     site.stop()
-    site.import_without_backups()
+    lose_both_lists(site)
     subprocess.run(["chmod", "-R", "a-w", site.path("a")], check=True)
     site.start()
     assert "lover" not in said(run(site, BOB, "ls", "-r", URI, "--at", now()))
@@ -307,6 +350,7 @@ def test_the_versions_of_a_promoted_primary_stay_private_under_a_new_catalog(sit
     del conf["storage"]["agfs"]["backups"]
     site.write_conf(json.dumps(conf))
     shutil.rmtree(site.path("data/.knarr"))
+    os.remove(site.path("a/.knarr-private"))
     site.start()
     for words in ("ls", "-r", "viking://resources", "--at", before), ("ls", "--deleted", "-r", "viking://resources"):
         assert "lover" not in said(run(site, BOB, *words))
@@ -336,7 +380,7 @@ def test_with_encryption_only_a_signed_record_counts(site, is_signed):
     site.write("open.txt", "the record precedes this change")
     site.in_sync()
     site.stop()
-    site.import_without_backups()
+    lose_both_lists(site)
     if not is_signed:
         forge_record(site, "a", {PATH: str(BOB)})
     site.start()
@@ -347,7 +391,7 @@ def test_with_encryption_only_a_signed_record_counts(site, is_signed):
 def test_a_mark_that_was_taken_off_does_not_come_back_with_a_backup(site):
     folder = remove_folder(site)
     site.stop()
-    site.import_without_backups()
+    lose_both_lists(site)
     os.chmod(site.path("a"), 0)
     site.start()
     site.knarr("folder", "add", folder, "--external", "--shared", "--yes")
