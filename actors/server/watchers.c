@@ -2,8 +2,9 @@
  * watchers - runs `knarr folder watch` for each folder that is not external, and the notifier
  * (`knarrd --notify-for PID`), which watches the verdict.
  *
- * A reload or a restart leaves the watchers of unchanged folders alone. The supervisor never waits for a
- * watcher, because a folder's disk may hang. The kernel kills a watcher that outlives the server.
+ * A reload or a restart leaves the watchers of unchanged folders alone. A folder's disk may hang, so the
+ * supervisor waits for no watcher, except for a moment at a stop. The kernel kills a watcher that outlives
+ * the server.
  *
  * A folder's watcher reports to the journal as a client. The notifier has no connection of its own,
  * so it sends the supervisor a datagram with the reason of its failure, or an empty one.
@@ -19,14 +20,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include <utlist.h>
 #include <xxhash.h>
 
-enum { RETRY_MS = 5000 }; /* between two starts of a watcher */
+enum { RETRY_MS = 5000 };      /* between two starts of a watcher */
+enum { LAST_REPORT_MS = 500 }; /* for all watchers, at a stop */
 enum { DIGEST_BYTES = 17 };
 
 struct watcher_child {
@@ -68,8 +72,8 @@ start(struct watcher_child *child, const struct conf *conf, const struct conf_fo
 }
 
 /* End the watchers that watchers_supervise() has not just marked. */
-void
-watchers_stop(struct server *s)
+static void
+stop_unwanted(struct server *s)
 {
     for (struct watcher_child **link = &s->watchers; *link;) {
         struct watcher_child *child = *link;
@@ -86,6 +90,35 @@ watchers_stop(struct server *s)
         *link = child->next;
         free(child->settings);
         free(child);
+    }
+}
+
+/*
+ * A watcher's last report may have a checkpoint, without which a locked home is a problem at the next boot.
+ * Test: a_change_through_another_hard_link_is_a_problem_in_a_locked_home[nothing].
+ */
+void
+watchers_stop(struct server *s)
+{
+    const uint64_t until_ms = clock_ms() + LAST_REPORT_MS;
+    [[gnu::cleanup(bytes_free)]] struct bytes ends = {};
+
+    for (const struct watcher_child *child = s->watchers; child; child = child->next) {
+        const bool is_ending = child->pid > 0 && !child->is_wanted && !child->is_notifier;
+        const struct pollfd end = { .fd = is_ending ? (int) syscall(SYS_pidfd_open, child->pid, 0)
+                                                    : -1,
+            .events = POLLIN };
+
+        if (end.fd >= 0)
+            bytes_add(&ends, (struct view){ (const char *) &end, sizeof end });
+    }
+    stop_unwanted(s);
+    for (size_t i = 0; i < ends.length / sizeof(struct pollfd); i++) {
+        struct pollfd *end = (struct pollfd *) (void *) ends.at + i;
+        const uint64_t now_ms = clock_ms();
+
+        poll(end, 1, now_ms < until_ms ? (int) (until_ms - now_ms) : 0);
+        close(end->fd);
     }
 }
 
@@ -223,7 +256,7 @@ watchers_supervise(struct server *s, int wait_ms)
     }
     if (s->conf->notify_url)
         supervise_notifier(s);
-    watchers_stop(s);
+    stop_unwanted(s);
     LL_SEARCH_SCALAR(s->watchers, child, pid, 0);
     return child && (wait_ms < 0 || wait_ms > RETRY_MS) ? RETRY_MS : wait_ms;
 }

@@ -1,14 +1,17 @@
 /*
  * audit - finds out whether a locked directory (locked.c) has changes that the server lacks.
  *
- * fscrypt hides names and contents, but not inode numbers, sizes and times. We list the copy, and walk
- * the locked tree without the entries that its checkpoint (checkpoints.c) knows as excluded. Something is
- * unsent if
+ * fscrypt hides names and contents, but not inode numbers, sizes, times and metadata. We list the copy, and
+ * walk the locked tree without the entries that its checkpoint (checkpoints.c) knows as excluded. Something
+ * may be unsent if
  *
- *     an entry has changed since the checkpoint. Its ctime shows a write or a new mode, and the ctime of
- *     its directory shows a new name or a removal; or
- *     a file of the copy has no partner of its own with the same size and time. A write through mmap()
- *     causes no event, so the checkpoint may have passed it.
+ *     the directories do not add up to the checkpoint's digest (stamps.c);
+ *     a file of the copy has no partner of its own with the same size, time and metadata. A change through
+ *     mmap() or another hard link causes no event, so the checkpoint may have passed it; or
+ *     an entry outside the digest has a ctime after the checkpoint. For a file, that adds only the writes
+ *     that keep both size and time. A digest of files would fail whenever one gets another link.
+ *
+ * A copied mount is walked, too. If it has gone, as is usual after a logout, the checkpoint vouches for it.
  *
  * A home may have a million files, so each step does only a slice of one audit.
  */
@@ -18,6 +21,7 @@
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/system/nofollow.h"
+#include "client/mirror/copy_metadata.h"
 #include "client/mirror/watch/watcher.h"
 #include "client/tree/local.h"
 
@@ -26,14 +30,15 @@
 #include <unistd.h>
 
 struct file {
-    uint64_t size, mtime_ns;
+    uint64_t size, metadata, mtime_ns; /* the second is a hash */
 };
 
 struct audit {
+    struct watcher *watcher;
     struct watch_job *stored, *local; /* the directories that are still to list */
     struct bytes stored_files, local_files;
-    struct bytes excluded; /* inode numbers, sorted */
-    uint64_t sent_ns;      /* 0: there is no checkpoint, so each entry is unsent */
+    struct checkpoint checkpoint; /* with sorted inodes. Without one, each entry is unsent */
+    uint64_t digest;              /* so far */
     bool has_unsent;
 };
 
@@ -46,17 +51,22 @@ by_number(const void *a, const void *b)
 }
 
 static int
-by_size_and_time(const void *a, const void *b)
+by_fields(const void *a, const void *b)
 {
     const struct file *one = a, *other = b;
 
-    return one->size != other->size ? by_number(&one->size, &other->size)
-                                    : by_number(&one->mtime_ns, &other->mtime_ns);
+    if (one->size != other->size)
+        return by_number(&one->size, &other->size);
+    return one->metadata != other->metadata ? by_number(&one->metadata, &other->metadata)
+                                            : by_number(&one->mtime_ns, &other->mtime_ns);
 }
 
 static void
-add_file(struct bytes *files, struct file file)
+add_file(struct bytes *files, const struct copy_item *item)
 {
+    const struct file file = { item->size, metadata_hash(item->mode, item->attributes),
+        item->mtime_ns };
+
     bytes_add(files, (struct view){ (const char *) &file, sizeof file });
 }
 
@@ -66,7 +76,7 @@ sort_files(struct bytes *files)
     const size_t count = files->length / sizeof(struct file);
 
     if (count > 0)
-        qsort(files->at, count, sizeof(struct file), by_size_and_time);
+        qsort(files->at, count, sizeof(struct file), by_fields);
     return count;
 }
 
@@ -82,6 +92,7 @@ pair_files(struct audit *self)
 
     for (size_t i = 0; i < local_count && paired < stored_count; i++)
         paired += stored[paired].size == local[i].size &&
+            stored[paired].metadata == local[i].metadata &&
             mtime_is_near(stored[paired].mtime_ns, local[i].mtime_ns);
     return paired == stored_count;
 }
@@ -93,10 +104,12 @@ take_stored(void *context, const struct copy_item *stored)
 {
     struct audit *self = context;
 
+    if (sources_lack_mount(self->watcher, stored->path))
+        return;
     if (stored->is_directory)
         job_add(&self->stored, stored->path);
     else if (!stored->is_link)
-        add_file(&self->stored_files, (struct file){ stored->size, stored->mtime_ns });
+        add_file(&self->stored_files, stored);
 }
 
 /* False: the audit must begin again. */
@@ -119,11 +132,12 @@ ns_of(struct statx_timestamp time)
 }
 
 static bool
-is_excluded(const struct audit *self, uint64_t inode)
+has_inode(const struct audit *self, uint64_t inode)
 {
-    return self->excluded.length > 0 &&
-        bsearch(&inode, self->excluded.at, self->excluded.length / sizeof inode, sizeof inode,
-            by_number);
+    const struct bytes *inodes = &self->checkpoint.inodes;
+
+    return inodes->length > 0 &&
+        bsearch(&inode, inodes->at, inodes->length / sizeof inode, sizeof inode, by_number);
 }
 
 static bool
@@ -134,29 +148,60 @@ look_at(DIR *stream, const char *name, struct statx *found)
                STATX_BASIC_STATS, found) == 0;
 }
 
-/* A mount is not encrypted with the directory. If the copy has its files, they lack partners. */
+static void
+add_local_file(struct audit *self, char *path)
+{
+    struct copy_item item = { .path = path };
+
+    if (!copy_stat_local(&self->watcher->plan, &item))
+        return;
+    copy_compare_metadata(&self->watcher->plan, &item, nullptr);
+    add_file(&self->local_files, &item);
+    copy_item_fini(&item);
+}
+
+/* A mount keeps the names above it in use, so its path is never scrambled. */
+static void
+take_local(struct audit *self, char *path, const struct statx *found)
+{
+    const bool is_in_mount =
+        self->local->is_in_mount || found->stx_attributes & STATX_ATTR_MOUNT_ROOT;
+
+    if (is_in_mount ? !watch_may_read(&self->watcher->plan, path, S_ISDIR(found->stx_mode))
+                    : has_inode(self, found->stx_ino))
+        return;
+    if (S_ISDIR(found->stx_mode)) {
+        struct watch_job *below = job_add(&self->local, path);
+
+        self->has_unsent |= self->checkpoint.sent_ns == 0;
+        below->is_in_mount = is_in_mount;
+        below->lacks_stamp = self->local->lacks_stamp || is_in_mount ||
+            has_inode(self, found->stx_ino | INODE_IS_COVERED);
+        return;
+    }
+    if (S_ISREG(found->stx_mode))
+        add_local_file(self, path);
+    if (S_ISREG(found->stx_mode) || S_ISLNK(found->stx_mode))
+        self->has_unsent |= ns_of(found->stx_ctime) >= self->checkpoint.sent_ns;
+}
+
 static void
 read_directory(struct audit *self, DIR *stream)
 {
     const char *path = self->local->path;
     struct statx found;
 
-    self->has_unsent |= !look_at(stream, "", &found) ||
-        (self->sent_ns > 0 && ns_of(found.stx_ctime) >= self->sent_ns);
+    if (!look_at(stream, "", &found))
+        self->has_unsent = true;
+    else if (!self->local->lacks_stamp)
+        self->digest += stamps_of(found.stx_ino, ns_of(found.stx_ctime));
+    else if (self->checkpoint.sent_ns > 0)
+        self->has_unsent |= ns_of(found.stx_ctime) >= self->checkpoint.sent_ns;
     for (const char *name; (name = local_next_name(stream));) {
-        if (!look_at(stream, name, &found) || found.stx_attributes & STATX_ATTR_MOUNT_ROOT ||
-            is_excluded(self, found.stx_ino))
-            continue;
-        if (S_ISDIR(found.stx_mode)) {
-            AUTO_FREE char *below = memory_print("%s%s%s", path, *path ? "/" : "", name);
+        AUTO_FREE char *below = memory_print("%s%s%s", path, *path ? "/" : "", name);
 
-            job_add(&self->local, below);
-        } else if (S_ISREG(found.stx_mode)) {
-            add_file(&self->local_files, (struct file){ found.stx_size, ns_of(found.stx_mtime) });
-        } else if (!S_ISLNK(found.stx_mode)) {
-            continue;
-        }
-        self->has_unsent |= ns_of(found.stx_ctime) >= self->sent_ns;
+        if (look_at(stream, name, &found))
+            take_local(self, below, &found);
     }
 }
 
@@ -181,16 +226,17 @@ list_local(const struct watcher *watcher, struct audit *self)
 /* ---- the steps ------------------------------------------------------------------------------- */
 
 static struct audit *
-audit_new(const struct watcher *watcher, const struct watch_job *locked)
+audit_new(struct watcher *watcher, const struct watch_job *locked)
 {
     struct audit *self = memory_new(sizeof *self);
+    const struct bytes *inodes = &self->checkpoint.inodes;
 
-    self->sent_ns = checkpoints_find(watcher, locked->path, &self->excluded);
-    if (self->excluded.length > 0)
-        qsort(self->excluded.at, self->excluded.length / sizeof(uint64_t), sizeof(uint64_t),
-            by_number);
+    self->watcher = watcher;
+    self->checkpoint = checkpoints_find(watcher, locked->path);
+    if (inodes->length > 0)
+        qsort(inodes->at, inodes->length / sizeof(uint64_t), sizeof(uint64_t), by_number);
     job_add(&self->stored, locked->path);
-    job_add(&self->local, locked->path);
+    job_add(&self->local, locked->path)->lacks_stamp = self->checkpoint.digest == 0;
     return self;
 }
 
@@ -203,7 +249,7 @@ audit_free(struct audit **self)
     jobs_clear(&(*self)->local);
     bytes_free(&(*self)->stored_files);
     bytes_free(&(*self)->local_files);
-    bytes_free(&(*self)->excluded);
+    bytes_free(&(*self)->checkpoint.inodes);
     free(*self);
     *self = nullptr;
 }
@@ -213,8 +259,11 @@ static void
 conclude(struct watcher *watcher, struct audit *self, struct watch_job *locked)
 {
     locked->is_audited = true;
-    locked->has_unsent = self->has_unsent || !pair_files(self);
-    if (!locked->has_unsent)
+    locked->has_unsent =
+        self->has_unsent || self->digest != self->checkpoint.digest || !pair_files(self);
+    if (locked->has_unsent)
+        checkpoints_doubt_mounts(watcher, locked->path);
+    else
         protection_note(watcher, locked->path, (struct protection_look){});
     watcher->report_ms = 0;
     audit_cancel(watcher, locked->path);

@@ -3,19 +3,21 @@
  *
  * Once such a directory is locked, we can neither name its entries nor match them against the excludes.
  * But ctimes and inode numbers stay visible. So while it is unlocked and nothing in it is unsent, we note
- * the time and the inodes of its excluded entries, and audit.c needs only these.
+ * the time, the digest of its directories (stamps.c), and the inodes of the entries that are not copied or
+ * that a mount covers. audit.c needs only these.
  *
  * The server stores the checkpoints for the next watcher, without reading them. Each one is
  *
- *     path, NUL, time, length of the numbers in bytes, numbers: the identity, then the inodes
+ *     path, NUL, time, length of the numbers in bytes, numbers: the identity, the digest, the inodes
  *
  * with 8 bytes for each number. Whatever is lost, in a crash or for lack of space, can only make more
- * entries look unsent.
+ * entries look unsent. To keep that loss small, a checkpoint is reported at once, but only one a second.
  *
  * Tests: folder_mounts_story.py.
  */
 
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "base/names/patterns.h"
@@ -29,6 +31,11 @@
 #include <unistd.h>
 
 enum { INODES_MAX = 2048, PACKED_BYTES_MAX = 24 << 10 }; /* of a folder; they must fit a report */
+enum { TICK_MS = 10 };                                   /* of the coarse clock, at most */
+
+struct head {
+    uint64_t identity, digest;
+};
 
 /* The ordinary clock runs ahead of this one, so a later change could get an earlier ctime. */
 uint64_t
@@ -58,43 +65,70 @@ identify(const struct watcher *self, const char *directory)
     return identity ^ patterns_digest(self->plan.excludes);
 }
 
-/* ---- the excluded entries -------------------------------------------------------------------- */
+/* ---- the entries that are not copied --------------------------------------------------------- */
 
+static bool
+has_stamped_parent(const struct watcher *self, const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    const struct watch_job *parent;
+
+    HASH_FIND(hh, self->locks.stamps, path, slash ? (size_t) (slash - path) : 0, parent);
+    return parent != nullptr;
+}
+
+/* Whatever keeps a directory out of the copy, it gets no listing, and so no stamp. */
 void
-checkpoints_note_excluded(struct watcher *self, const char *path, bool is_directory, bool exists)
+checkpoints_note_entry(struct watcher *self, const char *path, bool is_directory, bool exists)
 {
     struct watch_job **queue = &self->locks.excluded[is_directory];
 
-    if (!exists)
+    if (!exists) {
         job_drop(queue, job_find(*queue, path));
-    else if (job_covering(self->locks.encrypted, path))
+        stamps_forget(self, path);
+    } else if (has_stamped_parent(self, path) &&
+        (is_directory ? !job_find(self->locks.stamps, path)
+                      : patterns_match(self->plan.excludes, path, false))) {
         job_add(queue, path);
+    }
+}
+
+static DIR *
+open_listing(const struct watcher *self, const char *directory)
+{
+    const int fd = nofollow_open(self->plan.top_fd, directory, O_PATH | O_DIRECTORY);
+    DIR *stream = fd >= 0 ? local_open_listing(fd) : nullptr;
+
+    if (fd >= 0)
+        close(fd);
+    return stream;
 }
 
 void
-checkpoints_find_excluded(struct watcher *self, const char *directory)
+checkpoints_note_listing(struct watcher *self, const char *directory)
 {
-    const int fd = self->plan.excludes && job_covering(self->locks.encrypted, directory)
-        ? nofollow_open(self->plan.top_fd, directory, O_PATH | O_DIRECTORY)
-        : -1;
-    DIR *stream = fd >= 0 ? local_open_listing(fd) : nullptr;
+    if (!stamps_cover(self, directory))
+        return;
+    stamps_add(self, directory);
+    job_drop(&self->locks.excluded[true], job_find(self->locks.excluded[true], directory));
+    DIR *stream = open_listing(self, directory);
 
     for (const struct dirent *entry; stream && (entry = readdir(stream));) {
         AUTO_FREE char *path =
             memory_print("%s%s%s", directory, *directory ? "/" : "", entry->d_name);
 
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-            patterns_match(self->plan.excludes, path, entry->d_type == DT_DIR))
-            checkpoints_note_excluded(self, path, entry->d_type == DT_DIR, true);
+        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
+            checkpoints_note_entry(self, path, entry->d_type == DT_DIR, true);
     }
     if (stream)
         closedir(stream);
-    if (fd >= 0)
-        close(fd);
 }
 
-/* A file with several links may also have a name that is not excluded. */
-static void
+/*
+ * A file with several links may also have a name that is not excluded. Returns false if some do not
+ * fit.
+ */
+static bool
 add_inodes(struct watcher *self, const char *directory, bool are_directories, struct bytes *numbers)
 {
     const size_t most_bytes =
@@ -102,16 +136,77 @@ add_inodes(struct watcher *self, const char *directory, bool are_directories, st
     struct watch_job **queue = &self->locks.excluded[are_directories];
     struct stat found;
 
-    for (struct watch_job *job = *queue, *next; job && numbers->length < most_bytes; job = next) {
+    for (struct watch_job *job = *queue, *next; job; job = next) {
         next = job->hh.next;
-        if (!watch_is_within(job->path, directory))
+        if (!watch_is_within(job->path, directory) || !stamps_cover(self, job->path))
             continue;
+        if (numbers->length >= most_bytes)
+            return false;
         if (nofollow_stat(self->plan.top_fd, job->path, &found) &&
             (are_directories ? S_ISDIR(found.st_mode) : found.st_nlink == 1))
             add_number(numbers, found.st_ino);
         else
             job_drop(queue, job);
     }
+    return true;
+}
+
+/* ---- mounts ---------------------------------------------------------------------------------- */
+
+/* Return the path of a mount below the directory, beginning the search at `*index`; or NULL. */
+static const char *
+next_mount(const struct watcher *self, const char *directory, size_t *index)
+{
+    while (*index < self->mounts.count) {
+        const char *point = self->mounts.at[(*index)++].point;
+
+        if (!path_is_under(view_of(point), view_of(self->top)))
+            continue;
+        const char *path = point + (self->top[1] ? strlen(self->top) + 1 : 1);
+
+        if (watch_is_within(path, directory) && strcmp(path, directory) != 0)
+            return path;
+    }
+    return nullptr;
+}
+
+/* Only the listing of the parent still shows the inode that a mount covers. */
+static void
+add_covered(struct watcher *self, const char *mount, struct bytes *numbers)
+{
+    AUTO_FREE char *parent =
+        view_dup(strchr(mount, '/') ? path_parent(view_of(mount)) : view_of(""));
+    DIR *stream = has_stamped_parent(self, mount) ? open_listing(self, parent) : nullptr;
+    const uint64_t flag = patterns_match(self->plan.excludes, mount, true) ? 0 : INODE_IS_COVERED;
+
+    if (job_find(self->locks.stamps, mount))
+        stamps_forget_within(self, mount);
+    for (const struct dirent *entry; stream && (entry = readdir(stream));)
+        if (strcmp(entry->d_name, local_name(mount)) == 0)
+            add_number(numbers, entry->d_ino | flag);
+    if (stream)
+        closedir(stream);
+}
+
+static void
+void_checkpoint(struct watcher *self, struct watch_job *checkpoint)
+{
+    if (!checkpoint || checkpoint->stamp == 0)
+        return;
+    checkpoint->stamp = 0;
+    self->locks.has_new_checkpoint = true;
+    self->report_ms = MIN(self->report_ms, self->locks.report_ms);
+    checkpoints_note_change(self);
+}
+
+void
+checkpoints_doubt_mounts(struct watcher *self, const char *directory)
+{
+    const char *mount;
+
+    for (size_t i = 0; (mount = next_mount(self, directory, &i));)
+        if (sources_have_within(self, mount))
+            void_checkpoint(self, job_covering(self->locks.checkpoints, mount));
 }
 
 /* ---- advancing ------------------------------------------------------------------------------- */
@@ -136,6 +231,10 @@ has_unsent(const struct watcher *self, const char *directory)
     for (size_t i = 0; i < sizeof queues / sizeof *queues; i++)
         if (overlaps(queues[i], directory))
             return true;
+    if (!self->is_comparing &&
+        (overlaps(self->paths[BACKGROUND], directory) ||
+            overlaps(self->listings[BACKGROUND], directory)))
+        return true;
     for (const struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
         if (lane->path && watch_is_within(lane->path, directory))
             return true;
@@ -159,51 +258,105 @@ catches_up(const struct watcher *self, struct watch_job *encrypted)
 }
 
 /*
+ * The mount may be gone by the time of the audit, and its unsent changes with it.
+ * Test: an_unsent_change_in_a_mount_of_a_locked_home_is_a_problem.
+ */
+static void
+follow_mounts(struct watcher *self, const char *directory)
+{
+    const char *mount;
+
+    for (size_t i = 0; (mount = next_mount(self, directory, &i));)
+        if (sources_have_within(self, mount) && has_unsent(self, mount))
+            void_checkpoint(self, job_find(self->locks.checkpoints, directory));
+}
+
+/* An audit would count the directories whose inodes do not fit, so there is no digest then. */
+static struct bytes
+make_numbers(struct watcher *self, const struct watch_job *encrypted)
+{
+    struct head head = { .identity = identify(self, encrypted->path) };
+    struct bytes numbers = {};
+    const char *mount;
+
+    bytes_add(&numbers, (struct view){ (const char *) &head, sizeof head });
+    for (size_t i = 0; (mount = next_mount(self, encrypted->path, &i));)
+        add_covered(self, mount, &numbers);
+    if (add_inodes(self, encrypted->path, true, &numbers))
+        head.digest = encrypted->digest;
+    add_inodes(self, encrypted->path, false, &numbers);
+    memcpy(numbers.at, &head, sizeof head);
+    return numbers;
+}
+
+/*
  * We ask for the lock last. A locking hides the entries, so their jobs end although nothing was sent.
  * Test: a_change_right_before_the_logout_is_a_problem.
  */
-void
-checkpoints_advance(struct watcher *self)
+static void
+advance(struct watcher *self, struct watch_job *encrypted, uint64_t sent_ns)
 {
-    struct locks *locks = &self->locks;
-    const uint64_t sent_ns =
-        self->lacks_watches || self->has_dropped ? locks->compared_ns : self->events_read_ns;
+    [[gnu::cleanup(bytes_free)]] struct bytes numbers = make_numbers(self, encrypted);
 
-    for (struct watch_job *job = locks->encrypted; job; job = job->hh.next) {
-        struct watch_job *checkpoint = job_find(locks->checkpoints, job->path);
-        const bool is_recent =
-            job->stamp > locks->changed_ns || (checkpoint && job->stamp == sent_ns);
-        [[gnu::cleanup(bytes_free)]] struct bytes numbers = {};
+    if (locked_hides_entries(self, encrypted->path))
+        return;
+    struct watch_job *checkpoint = job_add(&self->locks.checkpoints, encrypted->path);
 
-        if (!catches_up(self, job) || is_recent || has_unsent(self, job->path))
-            continue;
-        add_number(&numbers, identify(self, job->path));
-        add_inodes(self, job->path, true, &numbers);
-        add_inodes(self, job->path, false, &numbers);
-        if (locked_hides_entries(self, job->path))
-            continue;
-        checkpoint = job_add(&locks->checkpoints, job->path);
-        checkpoint->stamp = job->stamp = sent_ns;
-        checkpoint->digests.length = 0;
-        bytes_add(&checkpoint->digests, bytes_view(&numbers));
-        locks->has_new_checkpoint = true;
-    }
+    checkpoint->stamp = encrypted->stamp = sent_ns;
+    checkpoint->digests.length = 0;
+    bytes_add(&checkpoint->digests, bytes_view(&numbers));
+    self->locks.has_new_checkpoint = true;
+    if (sent_ns != self->locks.changed_ns)
+        self->report_ms = MIN(self->report_ms, self->locks.report_ms);
 }
 
-/* A checkpoint in the future shows that the clock was set back, so the ctimes prove nothing. */
-uint64_t
-checkpoints_find(const struct watcher *self, const char *directory, struct bytes *inodes)
+void
+checkpoints_note_change(struct watcher *self)
 {
-    const struct watch_job *checkpoint = job_find(self->locks.checkpoints, directory);
-    const uint64_t identity = identify(self, directory);
+    self->locks.changed_ns = self->events_read_ns;
+    for (struct watch_job *job = self->locks.encrypted; job; job = job->hh.next)
+        job->stamp = 0;
+}
 
-    if (!checkpoint || memcmp(checkpoint->digests.at, &identity, sizeof identity) != 0 ||
-        checkpoint->stamp > checkpoints_now_ns())
-        return 0;
-    bytes_add(inodes,
-        (struct view){ checkpoint->digests.at + sizeof identity,
-            checkpoint->digests.length - sizeof identity });
-    return checkpoint->stamp;
+/* A checkpoint with the time of the last change does not cover that change, so another one follows. */
+uint64_t
+checkpoints_advance(struct watcher *self)
+{
+    const struct locks *locks = &self->locks;
+    const uint64_t sent_ns =
+        self->lacks_watches || self->has_dropped ? locks->compared_ns : self->events_read_ns;
+    uint64_t due_ms = UINT64_MAX;
+
+    for (struct watch_job *job = locks->encrypted; job; job = job->hh.next) {
+        if (!catches_up(self, job))
+            continue;
+        follow_mounts(self, job->path);
+        if ((job->stamp != 0 && job->stamp != locks->changed_ns) || has_unsent(self, job->path))
+            continue;
+        if (job->stamp != sent_ns)
+            advance(self, job, sent_ns);
+        if (job->stamp == locks->changed_ns && sent_ns == self->events_read_ns)
+            due_ms = clock_ms() + TICK_MS;
+    }
+    return due_ms;
+}
+
+/* A checkpoint in the future shows that the clock was set back, so the ctimes of files prove nothing. */
+struct checkpoint
+checkpoints_find(const struct watcher *self, const char *directory)
+{
+    const struct watch_job *stored = job_find(self->locks.checkpoints, directory);
+    struct checkpoint found = {};
+    struct head head;
+
+    if (!stored || stored->stamp > checkpoints_now_ns())
+        return found;
+    memcpy(&head, stored->digests.at, sizeof head);
+    if (head.identity != identify(self, directory))
+        return found;
+    found = (struct checkpoint){ .sent_ns = stored->stamp, .digest = head.digest };
+    bytes_add(&found.inodes, view_after(bytes_view(&stored->digests), sizeof head));
+    return found;
 }
 
 /* ---- for the server -------------------------------------------------------------------------- */
@@ -243,7 +396,8 @@ checkpoints_unpack(struct watcher *self, struct view packed)
         struct watch_job *checkpoint;
 
         memcpy(head, nul + 1, sizeof head);
-        if (head[1] == 0 || head[1] % sizeof(uint64_t) != 0 || head[1] > (size_t) (end - numbers))
+        if (head[1] < sizeof(struct head) || head[1] % sizeof(uint64_t) != 0 ||
+            head[1] > (size_t) (end - numbers))
             return;
         checkpoint = job_add(&self->locks.checkpoints, at);
         checkpoint->stamp = head[0];

@@ -273,11 +273,12 @@ take_named(struct watcher *self, char *path, const struct inotify_event *event, 
         self->identity = 0; /* a watched directory has become a backup */
     if (event->mask & IN_MOVED_FROM)
         follow_rename(self, path, event, end);
-    if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR)) {
-        checkpoints_note_excluded(self, path, event->mask & IN_ISDIR,
-            !(event->mask & (IN_DELETE | IN_MOVED_FROM)));
+    if (event->mask & IN_ISDIR && event->mask & IN_MOVED_FROM)
+        stamps_forget_within(self, path);
+    checkpoints_note_entry(self, path, event->mask & IN_ISDIR,
+        !(event->mask & (IN_DELETE | IN_MOVED_FROM)));
+    if (patterns_match(self->plan.excludes, path, event->mask & IN_ISDIR))
         return;
-    }
     /* The files of a moved directory have no events of their own. But some of them may be held. */
     if (event->mask & IN_ISDIR && event->mask & IN_MOVED_FROM && !self->has_pool_loss)
         work_add_cleared(self, path, URGENT);
@@ -296,6 +297,8 @@ take(struct watcher *self, const struct inotify_event *event, const void *end)
     HASH_FIND_INT(self->watches, &event->wd, watched);
     if (event->mask & IN_Q_OVERFLOW)
         self->compare_ms = 0;
+    if (watched && (!path || event->mask & (IN_CREATE | IN_MOVE | IN_DELETE)))
+        stamps_note_event(self, watched->path);
     if (watched && event->mask & IN_ATTRIB && !path) /* no parent tells of the top or of a mount */
         owners_queue_directory(self, watched->path);
     if (watched && event->mask & IN_IGNORED && !*watched->path)
@@ -342,11 +345,12 @@ read_events(struct watcher *self)
 
     if (is_behind(self))
         return;
+    stamps_refresh(self);
     self->events_read_ns = checkpoints_now_ns();
     waiting = count_unread_bytes(self);
     if (waiting == 0)
         return;
-    self->locks.changed_ns = checkpoints_now_ns();
+    checkpoints_note_change(self);
     self->events = (struct bytes){ memory_new((size_t) waiting), 0, (size_t) waiting };
     got = read(self->inotify, self->events.at, (size_t) waiting);
     self->events.length = got > 0 ? (size_t) got : 0;
@@ -357,6 +361,7 @@ events_end_with_change(struct watcher *self)
 {
     bool has_change = self->events.at || is_behind(self);
 
+    jobs_clear(&self->locks.outdated); /* the top may be closed */
     if (!has_change)
         read_events(self);
     for (size_t at = 0; at < self->events.length && !has_change;) {

@@ -124,6 +124,8 @@ note_locked(struct watcher *self, const char *directory)
     job_add(&self->locks.locked, directory);
     events_unwatch(self, directory);
     work_cancel(self, directory);
+    stamps_forget_within(self, directory);
+    protection_suspend(self, directory);
     audit_order(self, directory);
 }
 
@@ -132,8 +134,11 @@ note_unlocked(struct watcher *self, struct watch_job *locked)
 {
     audit_cancel(self, locked->path);
     job_add(&self->paths[BACKGROUND], locked->path)->is_deep = true;
+    for (const struct watch_job *job = self->protected; job; job = job->hh.next)
+        if (watch_is_within(job->path, locked->path)) /* no listing may name it */
+            job_add(&self->paths[BACKGROUND], job->path)->is_deep = true;
     job_drop(&self->locks.locked, locked);
-    self->locks.changed_ns = checkpoints_now_ns();
+    checkpoints_note_change(self);
     self->report_ms = 0;
 }
 
@@ -150,10 +155,12 @@ follow(struct watcher *self, struct watch_job *encrypted)
     encrypted->is_followed &= !is_locked_now;
     if (!is_locked_now && locked)
         note_unlocked(self, locked);
-    if (fd >= 0)
+    if (fd >= 0) {
         close(fd);
-    else
+    } else {
+        stamps_forget_within(self, encrypted->path);
         job_drop(&self->locks.encrypted, encrypted);
+    }
     return is_locked_now;
 }
 
@@ -269,6 +276,8 @@ locked_close(struct watcher *self)
         audit_cancel(self, self->locks.audits->path);
     jobs_clear(&self->locks.locked);
     jobs_clear(&self->locks.encrypted);
+    jobs_clear(&self->locks.stamps);
+    jobs_clear(&self->locks.outdated);
     jobs_clear(&self->locks.excluded[false]);
     jobs_clear(&self->locks.excluded[true]);
 }

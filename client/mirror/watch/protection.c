@@ -75,6 +75,23 @@ protection_note(struct watcher *self, const char *path, struct protection_look l
 }
 
 void
+protection_suspend(struct watcher *self, const char *directory)
+{
+    for (struct watch_job *job = self->protected; job; job = job->hh.next)
+        job->is_held &= !watch_is_within(job->path, directory);
+}
+
+bool
+protection_awaits_work(const struct watcher *self)
+{
+    const struct watch_job *job = self->protected;
+
+    while (job && job_covering(self->locks.locked, job->path))
+        job = job->hh.next;
+    return job != nullptr;
+}
+
+void
 protection_pass_to_parent(struct watcher *self, const char *path)
 {
     struct watch_job *job = job_find(self->protected, path);

@@ -258,6 +258,15 @@ sources_doubt_top(struct watcher *self)
 }
 
 bool
+sources_lack_mount(const struct watcher *self, const char *path)
+{
+    const struct source *source;
+
+    HASH_FIND_STR(self->sources, path, source);
+    return source && source->baseline != 0 && source->present == 0;
+}
+
+bool
 sources_have_within(const struct watcher *self, const char *directory)
 {
     for (const struct source *source = self->sources; source; source = source->hh.next)

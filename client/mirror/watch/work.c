@@ -106,6 +106,18 @@ work_record_result(struct watcher *self, const char *path, const struct report *
     }
 }
 
+size_t
+work_count_failed(const struct watcher *self, const struct watch_job **first)
+{
+    size_t count = 0;
+
+    for (const struct watch_job *job = self->failed; job; job = job->hh.next)
+        if (!job->is_excused &&
+            (job->stamp != 0 || job->failures > (job->gets_silent_retry ? 1 : 0)) && count++ == 0)
+            *first = job;
+    return count;
+}
+
 bool
 work_can_wait(struct watcher *self, const char *path)
 {
@@ -591,7 +603,7 @@ list_directory(struct watcher *self, enum priority priority)
         watch_reaches(self, item.path) && copy_stat_local(&self->plan, &item) &&
         item.is_directory) {
         events_watch(self, &item);
-        checkpoints_find_excluded(self, item.path);
+        checkpoints_note_listing(self, item.path);
         serving_admit(self, item.path);
         copy_list_differences(&self->plan, &item, take_difference,
             &(struct listing){ self, priority, self->listings[priority]->is_cleared });

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/xattr.h>
+#include <xxhash.h>
 
 #define PREFIX "knarr."
 #define MODE_LINE PREFIX "mode"
@@ -310,6 +311,24 @@ metadata_lines_match(const char *lines, const char *attributes)
         if (view_begins(name, PREFIX) && !skip_line(&lines, name.at))
             return false;
     return !*lines;
+}
+
+uint64_t
+metadata_hash(uint32_t mode, const char *attributes)
+{
+    struct view name, value;
+    uint64_t hash = mode;
+
+    while (attributes_next(&attributes, &name, &value))
+        for (const char *at = name.at; view_begins(name, PREFIX) && *at && *at != '\n';) {
+            const size_t length = strcspn(at, "(\n");
+
+            hash = length > 0 ? XXH3_64bits_withSeed(at, length, hash) : hash;
+            at += length;
+            at += *at == '(' ? strcspn(at, ")\n") : 0;
+            at += *at == ')';
+        }
+    return hash;
 }
 
 /* ---- from a row ------------------------------------------------------------------------------ */

@@ -99,6 +99,9 @@ char *metadata_print(struct metadata *, const struct usual_owners *, bool is_top
  */
 bool metadata_lines_match(const char *lines, const char *attributes);
 
+/* Hash a mode and the lines among the attributes, which may be NULL. Names in parentheses do not count. */
+uint64_t metadata_hash(uint32_t mode, const char *attributes);
+
 bool metadata_has_lines(const char *attributes);
 /* Return true if a row with these attributes takes its owner or its group from the top. */
 bool metadata_relies_on_usual(const char *attributes);

@@ -248,7 +248,7 @@ def test_a_locked_home_with_unsent_changes_is_a_problem_until_the_login(site, na
         with stopped(site):
             make(site, {name: b"chapter X"})
             assert home.lock()
-        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
+        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked", "cannot tell", "Unlock it")
         with stopped(site):
             pass
         has(site.refused("wait"), "is locked")
@@ -290,12 +290,149 @@ def test_after_a_crash_a_locked_home_is_a_problem_only_with_an_unsent_file(site,
         watching(site, HOME, exclude=[".cache"])
         make(site, {"ann/.cache/old": b"c", "ann/thesis/3": b"chapter 3"})
         site.knarr("wait")
-        site.knarr("folder", "accept", "source")  # answers after a commit of the catalog
         site.stop(signal.SIGKILL)
         make(site, {name: b"new"})
         until(home.lock, "the watcher has ended")
         site.start()
         expect(site, code, URI, site.path("source/ann") + " is locked")
+
+
+def watch_by_hand(site, **environment):
+    watcher = site.start_client("folder", "watch", "source", **environment)
+    await_ok(site)
+    site.knarr("wait")
+    return watcher
+
+
+def end(watcher):
+    watcher.terminate()
+    watcher.wait()
+
+
+@pytest.mark.parametrize("change", ["rename", "rename_of_a_directory", "chmod", "file_in_an_empty_directory", None])
+def test_a_clock_that_runs_backwards_hides_no_change_in_a_locked_home(site, change):
+    """The watcher's clock is ahead of the kernel's, so a later change gets a time before the checkpoint."""
+    if not clocks.LIBRARIES:
+        raise LeftOut("needs faketime")
+    ahead = {"LD_PRELOAD": clocks.LIBRARIES[0], "FAKETIME": "+1h", "NO_FAKE_STAT": "1"}
+    with encrypted_home(site) as home:
+        make(site, HOME)
+        os.mkdir(site.path("source/ann/empty"))
+        serve(site, keeping(site), knarr=folder(site, external=True))
+        end(watch_by_hand(site, **ahead))
+        if change:
+            CHANGES[change](site)
+        assert home.lock()
+        site.start_client("folder", "watch", "source", **ahead)
+        expect(site, "folder_failing" if change else "folder_locked", URI, site.path("source/ann") + " is locked")
+
+
+THROUGH_A_LINK = {
+    "chmod": lambda path: os.chmod(path, 0o400),
+    "chown": lambda path: os.chown(path, 1501, 1501),
+    "attribute": lambda path: os.setxattr(path, "user.tag", b"blue"),
+    "nothing": lambda path: None,
+}
+
+
+@pytest.mark.parametrize("change", THROUGH_A_LINK)
+def test_a_change_through_another_hard_link_is_a_problem_in_a_locked_home(site, change):
+    with encrypted_home(site) as home:
+        make(site, HOME)
+        os.setxattr(site.path("source/ann/thesis/1"), "user.tag", b"red")
+        os.chown(site.path("source/ann/thesis/2"), 1, 1)
+        watching(site, {"ann/.cache/old": b"c"}, exclude=[".cache"])
+        site.knarr("wait")
+        link = site.path("source/ann/.cache/link")
+        os.link(site.path("source/ann/thesis/1"), link)
+        THROUGH_A_LINK[change](link)
+        os.remove(link)
+        for name in "outside/1", "outside/2":  # the checkpoint passes the change
+            make(site, {name: b"later"})
+            until(lambda: os.path.exists(on(site, "b1", name)), "the file is sent")  # noqa: B023
+        with stopped(site):
+            assert home.lock()
+        expect(site, "folder_locked" if change == "nothing" else "folder_failing", URI, site.path("source/ann") + " is locked")
+
+
+def test_a_locked_home_is_only_a_note_after_a_day_of_work_on_its_directories(site):
+    with encrypted_home(site) as home:
+        watching(site, {**HOME, "ann/old/a/b": b"b", "ann/bin/x/y": b"y", "ann/thesis/.cache/c": b"c"}, exclude=[".cache", "*.tmp"])
+        rename(site, "ann/thesis", "ann/book")
+        shutil.rmtree(site.path("source/ann/old"))
+        rename(site, "ann/bin", "ann/.cache")
+        make(site, {"ann/book/new/deep/1": b"1", "ann/book/new/1.tmp": b"t"})
+        os.chmod(site.path("source/ann/book/new"), 0o700)
+        site.knarr("wait")
+        with stopped(site):
+            assert home.lock()
+        expect(site, "folder_locked", URI)
+
+
+@contextlib.contextmanager
+def disk_in_home(site):
+    """Yields a function that mounts the same disk again."""
+    point = site.path("source/ann/disk")
+    os.mkdir(point)
+    make(site, {"photos/1": b"photo", ".cache/thumbnail": b"t"}, "disk")
+    try:
+        yield lambda: run("mount", "--bind", site.path("disk"), point)
+    finally:
+        subprocess.run(["umount", "--lazy", point], capture_output=True)
+
+
+@pytest.mark.parametrize("leaves", ["never", "before_the_stop", "after_the_stop"])
+def test_a_copied_mount_in_a_locked_home_is_only_a_note_and_keeps_its_copy(site, leaves):
+    with encrypted_home(site) as home, disk_in_home(site) as mount:
+        mount()
+        watching(site, HOME, exclude=[".cache"])
+        before = copied(site)
+        assert "ann/disk/photos/1" in before
+        if leaves == "before_the_stop":
+            run("umount", site.path("source/ann/disk"))
+            expect(site, "folder_differs", URI)
+        with stopped(site):
+            if leaves == "after_the_stop":
+                run("umount", site.path("source/ann/disk"))
+            home.lock()
+        assert copied(site) == before
+        ends_ok(site, "folder_locked")
+        home.unlock()
+        if leaves != "never":
+            expect(site, "folder_differs", URI)
+            mount()
+        until(lambda: site.run("wait").returncode == 0, "the disk is followed")
+        assert copied(site) == before
+
+
+def test_a_disk_that_leaves_before_the_logout_is_only_a_note_after_it(site):
+    with encrypted_home(site) as home, disk_in_home(site) as mount:
+        mount()
+        watching(site, HOME, exclude=[".cache"])
+        run("umount", site.path("source/ann/disk"))
+        expect(site, "folder_differs", URI)
+        home.lock()
+        expect(site, "folder_locked", URI)
+        ends_ok(site, "folder_locked")
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+def test_an_unsent_change_in_a_mount_of_a_locked_home_is_a_problem(site, leaves):
+    with encrypted_home(site) as home, disk_in_home(site) as mount:
+        mount()
+        serve(site, keeping(site), knarr=folder(site, external=True))
+        watcher = watch_by_hand(site)
+        with open(site.path("source/ann/disk/photos/film.part"), "wb") as download:  # waits for its end
+            download.write(b"unfinished")
+            download.flush()
+            make(site, {"outside": b"o"})
+            until(lambda: os.path.exists(on(site, "b1", "outside")), "the watcher has read the events")
+            end(watcher)
+        if leaves:
+            run("umount", site.path("source/ann/disk"))
+        home.lock()
+        site.start_client("folder", "watch", "source")
+        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
 
 
 def test_a_change_right_before_the_logout_is_a_problem(site):
