@@ -44,12 +44,13 @@ may_be_database(const struct candidate *all, size_t count)
     return false;
 }
 
+/* An older database needs its own log, or it would lack commits that the backup has. */
 static void
 review_log(struct recovery_run *run, const char *path, struct log_facts facts)
 {
     struct candidate *logs;
     const size_t count = load(run, path, &logs);
-    bool lacks_newest = false, has_stand_in = false;
+    bool lacks_newest = false, has_stand_in = false, has_wanted = false;
 
     for (size_t i = 0; i < count; i++) {
         facts.log = &logs[i];
@@ -57,7 +58,10 @@ review_log(struct recovery_run *run, const char *path, struct log_facts facts)
         if (logs[i].row.kind != PUT)
             continue;
         if (recovery_log_fits(&facts)) {
-            has_stand_in |= logs[i].rank != RANK_OLDER;
+            if (lacks_newest && !has_wanted && logs[i].rank == RANK_OLDER)
+                inventory_want_version(run->inventory, path, logs[i].row.seq);
+            has_wanted |= logs[i].rank != RANK_OLDER;
+            has_stand_in = true;
             continue;
         }
         inventory_drop_version(run->inventory, path, logs[i].row.seq);

@@ -130,6 +130,19 @@ find_version(const struct log_facts *facts, enum rank rank, uint64_t last_seq)
     return nullptr;
 }
 
+/* Return true if the log came between the version that we have taken and the very next change. */
+static bool
+is_before_next_change(const struct log_facts *facts)
+{
+    const uint64_t taken_seq = facts->taken->row.seq, log_seq = facts->log->row.seq;
+
+    for (const struct candidate *at = facts->versions; at < facts->versions + facts->count; at++)
+        if (taken_seq > 0 && at->row.previous_seq == taken_seq && taken_seq < log_seq &&
+            log_seq < at->row.seq)
+            return true;
+    return false;
+}
+
 /*
  * A log fits the content that its database had when the log was written. A backup that knows a log also
  * knows that version of the database or a later one, but it may have dropped the versions in between.
@@ -145,6 +158,8 @@ recovery_log_fits(const struct log_facts *facts)
     const bool may_have_overtaken = taken->rank == RANK_LATER && taken->source >= SOURCE_BACKUPS;
 
     if (is_newest && (log->row.size == 0 || (facts->is_newest_log && !may_have_overtaken)))
+        return true;
+    if (is_before_next_change(facts))
         return true;
     if (log->rank == RANK_BASE && base)
         return recovery_has_same_content(&taken->row, &base->row);

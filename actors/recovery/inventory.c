@@ -19,8 +19,8 @@ static const char schema[] =
     "CREATE TABLE listed (path BLOB PRIMARY KEY, entry) WITHOUT ROWID;"
     "CREATE TABLE later (path BLOB PRIMARY KEY) WITHOUT ROWID;";
 
-_Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && ROLE_UNDONE == 6 && COPY_RECORDED == 2 &&
-        REMOVE == 2,
+_Static_assert(RANK_BASE == 3 && ROLE_LISTED == 2 && ROLE_EARLIER == 5 && ROLE_UNDONE == 6 &&
+        COPY_RECORDED == 2 && REMOVE == 2,
     "as in the SQL");
 
 #define RANK "rank_of(source, seq, role, path)"
@@ -55,6 +55,7 @@ enum query {
     IS_AHEAD,
     DROP,
     DROP_VERSION,
+    WANT_VERSION,
     DROP_BELOW,
     ADD_LATER,
     ADD_SUSPECT,
@@ -88,6 +89,8 @@ static const char *const queries[QUERIES] = {
                  " (SELECT 1 FROM version WHERE path = v.path AND source = ?4 AND seq >= v.seq)",
     [DROP] = "UPDATE version SET role = 0 WHERE path = ?1",
     [DROP_VERSION] = "UPDATE version SET role = 6 WHERE path = ?1 AND seq = ?2 AND role > 0",
+    [WANT_VERSION] =
+        "UPDATE version SET role = 5 WHERE path = ?1 AND seq = ?2 AND kind = 0 AND " RANK " > 0",
     [DROP_BELOW] = "UPDATE version SET role = 0 WHERE " BELOW,
     [ADD_LATER] = "INSERT OR IGNORE INTO later VALUES (?1)",
     [ADD_SUSPECT] = "INSERT OR IGNORE INTO suspect VALUES (?1, ?2)",
@@ -328,6 +331,12 @@ void
 inventory_drop_version(struct inventory *self, const char *path, uint64_t seq)
 {
     execute(self, begin(self, DROP_VERSION, view_of(path), seq));
+}
+
+void
+inventory_want_version(struct inventory *self, const char *path, uint64_t seq)
+{
+    execute(self, begin(self, WANT_VERSION, view_of(path), seq));
 }
 
 void

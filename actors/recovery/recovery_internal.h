@@ -556,6 +556,7 @@ bool inventory_wants_below(struct inventory *, const char *path, uint64_t least_
 bool inventory_is_ahead(struct inventory *, const struct recovery_source *, const char *path);
 void inventory_drop(struct inventory *, const char *path);
 void inventory_drop_version(struct inventory *, const char *path, uint64_t seq); /* stays listed */
+void inventory_want_version(struct inventory *, const char *path, uint64_t seq); /* as the base */
 void inventory_drop_below(struct inventory *, const char *path);
 void inventory_add_later(struct inventory *, const char *path);
 void inventory_add_suspect(struct inventory *, const char *path, uint64_t seq);
