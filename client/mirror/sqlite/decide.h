@@ -31,7 +31,8 @@ struct part_facts {
 };
 
 enum sqlite_action {
-    SQLITE_EMPTY, /* replace the server's log with a file without bytes */
+    SQLITE_BRIDGE, /* replace the server's WAL with one that fits both NAMEs */
+    SQLITE_EMPTY,  /* replace the server's log with a file without bytes */
     SQLITE_SEND,
     SQLITE_REMOVE,
 };

@@ -39,6 +39,13 @@ number_at(const unsigned char *at)
     return (uint32_t) at[0] << 24 | (uint32_t) at[1] << 16 | (uint32_t) at[2] << 8 | at[3];
 }
 
+static void
+put_number(unsigned char *at, uint32_t number)
+{
+    for (int i = 0; i < 4; i++)
+        at[i] = (unsigned char) (number >> (24 - 8 * i));
+}
+
 static bool
 is_size(uint32_t bytes, uint32_t least)
 {
@@ -225,9 +232,9 @@ read_index(struct replay *self, const unsigned char *wal_header, struct wal_inde
 }
 
 /*
- * Find the last commit of which the main file has a page, because no checkpoint has gone further. Pages
- * are also equal by chance, so we ask the index how far one can have gone. But an index that lacks more
- * than the commit under way is left over from a power cut.
+ * Find the last commit, if a checkpoint has given the main file a page of this WAL. Pages are also equal
+ * by chance, so we ask the index how far one can have gone. But an index that lacks more than the commit
+ * under way is left over from a power cut.
  */
 static struct commit
 find_checkpoint(struct replay *self)
@@ -235,10 +242,10 @@ find_checkpoint(struct replay *self)
     const unsigned char *frame = self->record, *page = frame + FRAME_HEADER_BYTES;
     unsigned char header[SQLITE_LOG_HEADER_BYTES];
     struct checksum checksum = {};
-    struct commit last = {}, attempted = {};
+    struct commit last = {};
     struct wal_index known = {};
-    uint64_t unknown_commits = 0;
-    bool has_match = false, has_index;
+    uint64_t unknown_commits = 0, first_match = UINT64_MAX;
+    bool has_index;
 
     if (!read_bytes(self, self->log, header, sizeof header, 0) ||
         (number_at(header) & ~1U) != WAL_MAGIC)
@@ -255,16 +262,15 @@ find_checkpoint(struct replay *self)
         if (number_at(frame) == 0 || memcmp(frame + 8, header + 16, 8) != 0 ||
             !checksum_is(&checksum, frame + 16))
             break;
-        has_match = has_match || has_page(self, number_at(frame), page);
-        if (has_match && number_at(frame + 4) > 0) {
+        if (first_match == UINT64_MAX && has_page(self, number_at(frame), page))
+            first_match = index;
+        if (number_at(frame + 4) > 0)
             last = (struct commit){ index + 1, number_at(frame + 4) };
-            has_match = false;
-        }
-        if (index < known.attempted_frames)
-            attempted = last;
         unknown_commits += index >= known.frames && number_at(frame + 4) > 0;
     }
-    return has_index && unknown_commits <= 1 ? attempted : last;
+    if (has_index && unknown_commits <= 1 && first_match >= known.attempted_frames)
+        return (struct commit){};
+    return first_match < last.frames ? last : (struct commit){};
 }
 
 /* Give each page its last frame up to that commit. A longer file stays so, as its header has the size. */
@@ -289,7 +295,83 @@ finish_checkpoint(struct replay *self)
     }
 }
 
-/* ---- both, in the order of SQLite ------------------------------------------------------------ */
+uint64_t
+sqlite_find_salts(const unsigned char header[static SQLITE_LOG_HEADER_BYTES], uint64_t offset)
+{
+    const uint64_t frame_bytes = (uint64_t) FRAME_HEADER_BYTES + number_at(header + 8);
+
+    return offset - (offset - SQLITE_LOG_HEADER_BYTES) % frame_bytes + 8;
+}
+
+/* ---- a WAL of our own ------------------------------------------------------------------------ */
+
+/* The main file has the size at offset 16, in two bytes; 1 stands for the largest. */
+uint32_t
+sqlite_page_bytes(int main, uint64_t size)
+{
+    unsigned char header[SQLITE_LOG_HEADER_BYTES];
+    uint32_t bytes;
+
+    sqlite_read_header(main, header);
+    bytes = number_at(header + 16) >> 16;
+    bytes = bytes == 1 ? PAGE_BYTES_MAX : bytes;
+    return is_size(bytes, DATABASE_PAGE_BYTES_MIN) && size % bytes == 0 && size / bytes < UINT32_MAX
+        ? bytes
+        : 0;
+}
+
+uint64_t
+sqlite_wal_size(const struct sqlite_pages *pages)
+{
+    uint64_t size = SQLITE_LOG_HEADER_BYTES;
+
+    for (uint32_t i = 0; i < pages->count; i++)
+        size += pages->is_skipped[i] ? 0 : FRAME_HEADER_BYTES + pages->page_bytes;
+    return size;
+}
+
+static void
+checksum_put(const struct checksum *self, unsigned char *at)
+{
+    put_number(at, self->sums[0]);
+    put_number(at + 4, self->sums[1]);
+}
+
+bool
+sqlite_write_wal(const struct sqlite_pages *pages, int wal)
+{
+    const size_t frame_bytes = FRAME_HEADER_BYTES + pages->page_bytes;
+    AUTO_FREE unsigned char *frame = memory_new(frame_bytes);
+    unsigned char header[SQLITE_LOG_HEADER_BYTES] = {};
+    struct checksum checksum = { .is_big_endian = true };
+    off_t offset = sizeof header;
+
+    put_number(header, WAL_MAGIC | 1);
+    put_number(header + 4, WAL_VERSION);
+    put_number(header + 8, pages->page_bytes);
+    memcpy(header + SQLITE_SALTS_AT, &pages->salt, SQLITE_SALTS_BYTES);
+    checksum_add(&checksum, header, 24);
+    checksum_put(&checksum, header + 24);
+    memcpy(frame + 8, &pages->salt, SQLITE_SALTS_BYTES);
+    for (uint32_t i = 0; i < pages->count; i++) {
+        if (pages->is_skipped[i])
+            continue;
+        if (disk_read_all(pages->main, frame + FRAME_HEADER_BYTES, pages->page_bytes,
+                (off_t) i * pages->page_bytes) < 0)
+            return false;
+        put_number(frame, i + 1);
+        put_number(frame + 4, i + 1 == pages->count ? pages->count : 0);
+        checksum_add(&checksum, frame, 8);
+        checksum_add(&checksum, frame + FRAME_HEADER_BYTES, pages->page_bytes);
+        checksum_put(&checksum, frame + 16);
+        if (disk_write_all(wal, frame, frame_bytes, offset) != 0)
+            return false;
+        offset += (off_t) frame_bytes;
+    }
+    return disk_write_all(wal, header, sizeof header, 0) == 0;
+}
+
+/* ---- both logs, in the order of SQLite ------------------------------------------------------------ */
 
 static enum sqlite_finding
 replay(struct sqlite_files files, bool writes)

@@ -6,7 +6,6 @@
 #include "base/system/nofollow.h"
 #include "base/system/temporary.h"
 #include "client/mirror/sqlite/decide.h"
-#include "client/mirror/sqlite/logs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,6 +26,9 @@ sqlite_snapshot_init(struct snapshot *self, struct copy_plan *plan, const char *
             .whole_path = copy_path(plan, &(struct copy_item){ .path = path }),
             .copy = -1 };
     }
+    self->bridge = (struct snapshot_part){ .whole_path = self->parts[PART_MAIN].whole_path,
+        .is_copied = true,
+        .copy = -1 };
 }
 
 static void
@@ -54,14 +56,15 @@ sqlite_snapshot_fini(struct snapshot *self)
         free(part->path);
         free(part->whole_path);
     }
+    close_copy(&self->bridge);
 }
 
-static int
-content_of(const struct snapshot_part *part)
+int
+sqlite_snapshot_content(const struct snapshot_part *part)
 {
-    if (!part->exists)
-        return -1;
-    return part->is_copied ? part->copy : part->live.fd;
+    if (part->is_copied)
+        return part->copy;
+    return part->exists ? part->live.fd : -1;
 }
 
 static bool
@@ -251,9 +254,10 @@ sqlite_snapshot_is_intact(const struct snapshot *self)
 static struct sqlite_files
 files_of(const struct snapshot *self)
 {
-    return (struct sqlite_files){ content_of(&self->parts[PART_MAIN]),
-        content_of(&self->parts[PART_WAL]), content_of(&self->parts[PART_JOURNAL]),
-        content_of(&self->parts[PART_SHM]) };
+    return (struct sqlite_files){ sqlite_snapshot_content(&self->parts[PART_MAIN]),
+        sqlite_snapshot_content(&self->parts[PART_WAL]),
+        sqlite_snapshot_content(&self->parts[PART_JOURNAL]),
+        sqlite_snapshot_content(&self->parts[PART_SHM]) };
 }
 
 enum snapshot_outcome
@@ -277,13 +281,22 @@ sqlite_snapshot_complete(struct snapshot *self, bool *has_changed)
     return SNAPSHOT_TAKEN;
 }
 
+enum snapshot_outcome
+sqlite_snapshot_make_bridge(struct snapshot *self, const struct sqlite_pages *pages)
+{
+    struct snapshot_part *bridge = &self->bridge;
+
+    bridge->size = pages->count > 0 ? sqlite_wal_size(pages) : 0;
+    if (!prepare_copy(bridge) || (pages->count > 0 && !sqlite_write_wal(pages, bridge->copy)))
+        return fail_to_copy(self, bridge);
+    return sqlite_snapshot_is_intact(self) ? SNAPSHOT_TAKEN : SNAPSHOT_SPOILED;
+}
+
 bool
-sqlite_snapshot_open(const struct snapshot *self, enum database_part which,
+sqlite_snapshot_open(const struct snapshot *self, const struct snapshot_part *part,
     struct local_source *source)
 {
-    const struct snapshot_part *part = &self->parts[which];
-
-    if (!source_open_settled(source, part->whole_path, content_of(part)))
+    if (!source_open_settled(source, part->whole_path, sqlite_snapshot_content(part)))
         return false;
     source->frontend = self->plan->frontend;
     source->is_cancelled = self->plan->is_cancelled;

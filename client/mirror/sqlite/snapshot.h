@@ -18,6 +18,7 @@
 #include "base/names/database.h"
 #include "client/mirror/copy_plan.h"
 #include "client/mirror/local_source.h"
+#include "client/mirror/sqlite/logs.h"
 
 struct snapshot {
     struct snapshot_part {
@@ -29,7 +30,7 @@ struct snapshot {
         int copy;                 /* or -1 */
         bool is_copy_in_memory;
         uint64_t size, sum; /* of the content; of the copy as it was read */
-    } parts[DATABASE_PARTS];
+    } parts[DATABASE_PARTS], bridge;
     struct copy_plan *plan;
 };
 
@@ -47,7 +48,12 @@ enum snapshot_outcome sqlite_snapshot_take(struct snapshot *, bool copies_main);
 /* Make NAME self-contained (logs.h). Tells whether that has changed it. */
 enum snapshot_outcome sqlite_snapshot_complete(struct snapshot *, bool *has_changed);
 bool sqlite_snapshot_is_intact(const struct snapshot *);
-/* Open the content of a part that exists. False: see errno. */
-bool sqlite_snapshot_open(const struct snapshot *, enum database_part, struct local_source *);
+/* Fill `bridge` with these pages of NAME, as a WAL. Without pages, it is empty. */
+enum snapshot_outcome sqlite_snapshot_make_bridge(struct snapshot *, const struct sqlite_pages *);
+/* Return the file that has the content of a part, or -1. */
+int sqlite_snapshot_content(const struct snapshot_part *);
+/* Open the content of a part that exists, or of the bridge. False: see errno. */
+bool sqlite_snapshot_open(const struct snapshot *, const struct snapshot_part *,
+    struct local_source *);
 
 #endif

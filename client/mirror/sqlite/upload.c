@@ -5,8 +5,8 @@
 #include "client/change.h"
 #include "client/mirror/copy_metadata.h"
 #include "client/mirror/sqlite/decide.h"
-#include "client/mirror/sqlite/logs.h"
 #include "client/mirror/sqlite/snapshot.h"
+#include "client/mirror/sqlite/stored.h"
 #include "client/pages.h"
 
 #include <poll.h>
@@ -24,7 +24,6 @@ struct transfer {
     struct part_facts facts[DATABASE_PARTS];
     bool is_completed; /* NAME has other bytes than the folder's file */
     struct sqlite_steps steps;
-    size_t done_steps;
 };
 
 static bool
@@ -57,18 +56,11 @@ is_equal(const struct transfer *self, enum database_part part)
         return false;
     if (is_known(self, part))
         return true;
-    if (!sqlite_snapshot_open(&self->snapshot, part, &source))
+    if (!sqlite_snapshot_open(&self->snapshot, &self->snapshot.parts[part], &source))
         return false;
     has_hash = source_starts_with(&source, stored->size, stored->hash);
     source_close(&source);
     return has_hash;
-}
-
-static bool
-take_bytes(void *into, const void *bytes, size_t length, uint64_t)
-{
-    bytes_add(into, (struct view){ bytes, length });
-    return true;
 }
 
 /*
@@ -80,20 +72,10 @@ continues_stored_log(const struct transfer *self)
 {
     const struct copy_item *main = &self->stored[PART_MAIN], *wal = &self->stored[PART_WAL];
     const struct snapshot_part *parts = self->snapshot.parts;
-    AUTO_FREE char *uri = copy_uri(self->plan, wal);
-    [[gnu::cleanup(bytes_free)]] struct bytes stored = {};
-    unsigned char header[SQLITE_LOG_HEADER_BYTES];
-    struct knarr_result result;
 
-    if (!self->facts[PART_WAL].is_local || wal->size < sizeof header || wal->is_placeholder ||
-        main->is_placeholder || self->plan->resends ||
-        main->mtime_ns != local_mtime_ns(&parts[PART_MAIN].live.found))
-        return false;
-    sqlite_read_header(parts[PART_WAL].copy, header);
-    knarr_get(self->plan->knarr, uri, 0, sizeof header, take_bytes, &stored, nullptr, &result);
-    knarr_result_clear(&result);
-    return result.outcome == KNARR_DONE &&
-        view_equal(bytes_view(&stored), (struct view){ (const char *) header, sizeof header });
+    return self->facts[PART_WAL].is_local && !main->is_placeholder && !self->plan->resends &&
+        main->mtime_ns == local_mtime_ns(&parts[PART_MAIN].live.found) &&
+        sqlite_stored_wal_goes_on(&self->snapshot, wal);
 }
 
 /* A NAME that the server has is self-contained, so we need not look into its logs. */
@@ -173,10 +155,16 @@ decide(struct transfer *self)
             describe(self, part);
     }
     self->steps = sqlite_decide_steps(self->facts);
-    self->done_steps = 0;
 }
 
-/* A set that fits only in part would cost the server its good log. */
+static bool
+prepare_bridge(struct transfer *self)
+{
+    return self->steps.count == 0 || self->steps.at[0].action != SQLITE_BRIDGE ||
+        sqlite_stored_bridge(&self->snapshot, &self->stored[PART_MAIN]) == SNAPSHOT_TAKEN;
+}
+
+/* A set that fits only in part does not begin. */
 static bool
 fits(struct transfer *self)
 {
@@ -187,6 +175,10 @@ fits(struct transfer *self)
         struct copy_item item = self->upload->parts[self->steps.at[i].part].item;
 
         item.needs_copy = self->steps.at[i].action == SQLITE_SEND;
+        if (self->steps.at[i].action == SQLITE_BRIDGE)
+            item = (struct copy_item){ .path = item.path,
+                .size = self->snapshot.bridge.size,
+                .needs_copy = true };
         has_room = copy_reserve_space(self->plan, &item);
     }
     self->plan->free_bytes = free_bytes;
@@ -195,38 +187,40 @@ fits(struct transfer *self)
 
 /* ---- the steps ------------------------------------------------------------------------------- */
 
-/* SQLite gives a log the owner and the mode of its database. */
+/* Our own logs get the owner and the mode of the database, like those of SQLite. */
 static void
-empty_log(struct transfer *self, struct knarr *knarr, enum database_part part)
+empty_log(struct transfer *self, enum database_part part)
 {
     AUTO_FREE char *uri = copy_uri(self->plan, &self->stored[part]);
     struct knarr_result result;
 
-    if (knarr_write(knarr, uri, "", 0, &self->options[PART_MAIN], &result) != KNARR_DONE) {
-        self->plan->has_failed = true;
-        copy_keep_refusal(self->plan, &result);
+    knarr_write(self->plan->knarr, uri, "", 0, &self->options[PART_MAIN], &result);
+    copy_check_result(self->plan, &result);
+}
+
+static void
+send_bridge(struct transfer *self)
+{
+    AUTO_FREE char *uri = copy_uri(self->plan, &self->stored[PART_WAL]);
+    struct local_source source;
+    struct knarr_result result;
+
+    if (!sqlite_snapshot_open(&self->snapshot, &self->snapshot.bridge, &source)) {
+        copy_report_errno(self->plan, self->snapshot.bridge.whole_path, "read");
+        return;
     }
-    knarr_result_clear(&result);
+    source_put(&source, self->plan->knarr, uri, &self->options[PART_MAIN], &result);
+    source_close(&source);
+    copy_check_result(self->plan, &result);
 }
 
 /* Is asked before the last bytes of NAME leave. */
 static bool
 confirm_main(void *context)
 {
-    struct transfer *self = context;
-    struct knarr *knarr = nullptr;
+    const struct transfer *self = context;
 
-    if (!sqlite_snapshot_is_intact(&self->snapshot))
-        return false;
-    while (self->steps.at[self->done_steps].action == SQLITE_EMPTY && goes_on(self)) {
-        knarr = knarr ? knarr : self->upload->connect(&self->plan->error);
-        if (knarr)
-            empty_log(self, knarr, self->steps.at[self->done_steps++].part);
-        else
-            self->plan->has_failed = true;
-    }
-    knarr_close(&knarr);
-    return goes_on(self);
+    return sqlite_snapshot_is_intact(&self->snapshot);
 }
 
 /* False: NAME has changed during its upload, which has had no effect. */
@@ -238,7 +232,7 @@ send_part(struct transfer *self, enum database_part part)
     struct local_source source;
     struct knarr_result result;
 
-    if (!sqlite_snapshot_open(&self->snapshot, part, &source)) {
+    if (!sqlite_snapshot_open(&self->snapshot, &self->snapshot.parts[part], &source)) {
         copy_report_errno(self->plan, self->snapshot.parts[part].whole_path, "read");
         return true;
     }
@@ -291,13 +285,17 @@ keep_part(struct transfer *self, enum database_part part)
     copy_check_result(self->plan, &result);
 }
 
-/* The upload of NAME takes the steps that come before it. False: as in send_part(). */
+/* False: as in send_part(). */
 static bool
 take_steps(struct transfer *self)
 {
     for (size_t i = 0; i < self->steps.count && goes_on(self); i++) {
         const struct sqlite_step step = self->steps.at[i];
 
+        if (step.action == SQLITE_BRIDGE)
+            send_bridge(self);
+        if (step.action == SQLITE_EMPTY)
+            empty_log(self, step.part);
         if (step.action == SQLITE_SEND && !send_part(self, step.part))
             return false;
         if (step.action == SQLITE_REMOVE)
@@ -337,7 +335,7 @@ attempt(struct transfer *self, bool copies_main)
     decide(self);
     if (self->steps.is_held)
         return SQLITE_UPLOAD_HELD;
-    if (fits(self) && take_steps(self))
+    if (prepare_bridge(self) && fits(self) && take_steps(self))
         return SQLITE_UPLOAD_DONE;
     ask_server(self);
     return SQLITE_UPLOAD_BUSY;

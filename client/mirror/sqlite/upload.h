@@ -8,14 +8,15 @@
  * snapshot (snapshot.h), and keep two rules:
  *
  *     1. The server's NAME is self-contained (logs.h).
- *     2. A log on the server is empty, or was read together with the bytes of that NAME.
+ *     2. A log on the server fits that NAME.
+ *     3. No step takes the server back to an earlier state.
  *
- * If NAME is unchanged, only the logs go. Otherwise the server passes through these states:
+ * If NAME is unchanged, only the logs go. Otherwise no order of the two files is safe: either WAL would
+ * corrupt the other NAME, and the old NAME alone lacks the commits of its WAL. So we first send a *bridge*:
+ * a WAL with the pages in which the new NAME differs from the old one. It fits both, and gives the state
+ * of the new NAME with either.
  *
- *     old NAME, old log ──▶ old NAME, empty log ──▶ new NAME, empty log ──▶ new NAME, new log
- *
- * The second one is older than the first. To keep it short, and to spare a good set if the upload
- * fails, we empty the log only before the last bytes of NAME, over a second connection.
+ *     old NAME, old WAL ──▶ old NAME, bridge ──▶ new NAME, bridge ──▶ new NAME, new WAL
  *
  * Tests: databases_story.py.
  */
@@ -28,7 +29,6 @@ struct sqlite_upload {
     struct copy_plan *plan;
     const char *name;
     const struct knarr_write_options *options;
-    struct knarr *(*connect)(struct report *);
     bool gives_up_copy; /* the primary would take a placeholder for its copy of NAME */
     bool is_excluded[DATABASE_PARTS], is_protected[DATABASE_PARTS];
 

@@ -171,7 +171,6 @@ databases_begin(struct watcher *self, struct lane *lane, const struct watch_job 
     lane->database->upload = (struct sqlite_upload){ .plan = &lane->plan,
         .name = lane->path,
         .options = &watch_write_options,
-        .connect = self->args->connect,
         .gives_up_copy = job->converts };
     lane->database->outcome = SQLITE_UPLOAD_FAILED;
     for (enum database_part part = 0; part < DATABASE_PARTS; part++) {

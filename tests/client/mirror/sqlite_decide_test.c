@@ -47,17 +47,17 @@ the_steps_put_no_old_log_beside_a_new_database(void)
     static const struct {
         const char *why;
         struct part_facts parts[DATABASE_PARTS];
-        const char *steps; /* Empty, Send or Remove, and wal, journal, shm or main */
+        const char *steps; /* Bridge, Empty, Send or Remove, and wal, journal, shm or main */
     } rows[] = {
         { "a first copy", { [PART_MAIN] = { NEW }, [PART_WAL] = { NEW }, [PART_SHM] = { NEW } },
             "SmSwSs" },
         { "nothing is new", { [PART_MAIN] = { EQUAL }, [PART_WAL] = { EQUAL } }, "" },
         { "only the log has changed", { [PART_MAIN] = { EQUAL }, [PART_WAL] = { CHANGED } }, "Sw" },
-        { "a checkpoint", { [PART_MAIN] = { CHANGED }, [PART_WAL] = { CHANGED } }, "EwSmSw" },
+        { "a checkpoint", { [PART_MAIN] = { CHANGED }, [PART_WAL] = { CHANGED } }, "BwSmSw" },
         { "a checkpoint of the same log", { [PART_MAIN] = { CHANGED }, [PART_WAL] = { EQUAL } },
-            "EwSmSw" },
+            "BwSmSw" },
         { "a close", { [PART_MAIN] = { CHANGED }, [PART_WAL] = { GONE }, [PART_SHM] = { GONE } },
-            "EwSmRwRs" },
+            "BwSmRwRs" },
         { "a commit", { [PART_MAIN] = { CHANGED }, [PART_JOURNAL] = { GONE } }, "EjSmRj" },
         { "an empty log is harmless",
             { [PART_MAIN] = { CHANGED }, [PART_JOURNAL] = { EQUAL, .is_stored_empty = true } },
@@ -65,7 +65,7 @@ the_steps_put_no_old_log_beside_a_new_database(void)
         { "the same bytes keep their log",
             { [PART_MAIN] = { EQUAL, .needs_upload = true }, [PART_WAL] = { EQUAL } }, "Sm" },
         { "an excluded log stays, but without its pages",
-            { [PART_MAIN] = { CHANGED }, [PART_WAL] = { GONE, .is_excluded = true } }, "EwSm" },
+            { [PART_MAIN] = { CHANGED }, [PART_WAL] = { GONE, .is_excluded = true } }, "BwSmEw" },
         { "a protected NAME holds the log",
             { [PART_MAIN] = { CHANGED, .is_protected = true }, [PART_WAL] = { NEW } }, "held" },
         { "a protected log holds NAME",
@@ -81,7 +81,7 @@ the_steps_put_no_old_log_beside_a_new_database(void)
         char text[4 * DATABASE_PARTS + 1] = "";
 
         for (size_t k = 0; k < steps.count; k++) {
-            text[2 * k] = "ESR"[steps.at[k].action];
+            text[2 * k] = "BESR"[steps.at[k].action];
             text[2 * k + 1] = "wjsm"[steps.at[k].part];
         }
         expect_row(rows[i].why, strcmp(steps.is_held ? "held" : text, rows[i].steps) == 0);
@@ -122,7 +122,9 @@ check_steps(const struct part_facts parts[static DATABASE_PARTS])
         sets[step->part] = step->part == PART_MAIN ? sent_main
             : step->action == SQLITE_SEND          ? NEW_SET
                                                    : BOTH;
-        is_current[step->part] = step->action != SQLITE_EMPTY;
+        is_current[step->part] = step->action == SQLITE_SEND || step->action == SQLITE_REMOVE;
+        if (step->part == PART_WAL && step->action != SQLITE_BRIDGE) /* the old NAME needs it */
+            check(sets[PART_MAIN] & NEW_SET);
         check(sets[PART_MAIN] & sets[PART_WAL]);
         check(sets[PART_MAIN] & sets[PART_JOURNAL]);
     }

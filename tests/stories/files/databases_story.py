@@ -1,6 +1,7 @@
 """The copy of a SQLite database in a watched folder is always a state that the database had."""
 
 import contextlib
+import itertools
 import json
 import os
 import shutil
@@ -21,7 +22,7 @@ from support.placeholders import placeholders
 from support.recovery import lose_primary
 from support.restores import point, source
 from support.trees import URI, make, on, serve
-from support.versions import now
+from support.versions import moment, now
 
 ACCOUNTS = 300
 SCHEMA = """PRAGMA journal_mode = %s; PRAGMA synchronous = OFF;
@@ -132,7 +133,7 @@ def test_a_change_of_the_log_sends_only_the_log(site, first):
 
 @pytest.mark.parametrize("page_bytes", [512, 65536])
 def test_half_a_checkpoint_is_completed_so_that_the_database_opens_without_its_log(site, page_bytes):
-    """A reader stops the checkpoint. The watcher will empty this log before it sends the next database."""
+    """A reader stops the checkpoint. The copy gets all commits, so it is no older than any earlier set."""
     with (contextlib.closing(create(site, "wal", first="PRAGMA page_size = %d;" % page_bytes)) as db,
           contextlib.closing(sqlite3.connect(source(site, "app.db"), isolation_level=None)) as reader):
         commit(db, 5)
@@ -142,7 +143,7 @@ def test_half_a_checkpoint_is_completed_so_that_the_database_opens_without_its_l
         with pytest.raises((AssertionError, sqlite3.DatabaseError)):
             commits_in(site, source(site), ["app.db"])
         watching(site, {})
-        same((on_backup(site), commits_in(site, on(site, "b1"), ["app.db"])), (6, 5))
+        same((on_backup(site), commits_in(site, on(site, "b1"), ["app.db"])), (6, 6))
         commit(db)
         same((on_backup(site), len(versions_of(site, "app.db"))), (7, 1))
 
@@ -221,11 +222,85 @@ def test_a_set_that_does_not_fit_leaves_the_old_one_whole(site):
         same(site.stop(), 0)
 
 
-@pytest.mark.parametrize("refused, closes, expected", [("app.db", False, {0, 2}), ("app.db-wal", False, {5}), ("other", True, {6})])
+CHANGES = {
+    "checkpoint": COMMIT * 3 + "PRAGMA wal_checkpoint(TRUNCATE);" + COMMIT,
+    "growth": COMMIT + "CREATE TABLE more AS SELECT randomblob(2000000); PRAGMA wal_checkpoint(RESTART);" + COMMIT,
+    "other_pages": COMMIT + "DROP TABLE spare; PRAGMA journal_mode = DELETE; PRAGMA page_size = 1024; VACUUM",
+    "half_checkpoint": "PRAGMA wal_checkpoint",
+}
+
+
+@pytest.mark.parametrize("change, last, expected", [("checkpoint", "app.db-wal", 5), ("checkpoint", "app.db", 5), ("growth", "app.db-wal", 3),
+                                                    ("other_pages", "app.db-wal", 3), ("half_checkpoint", "app.db", 2)])
+def test_a_fire_between_the_files_of_a_set_loses_no_commit_that_the_backup_had(site, change, last, expected):
+    """The watcher stops whenever it opens a file, and dies once the primary has a new `last`. Then the backup catches up."""
+    def stops():
+        return (content_if_there(site.path("calls")) or b"").count(b"--- SIGSTOP")
+
+    needs_strace()
+    with (contextlib.closing(create(site, "wal", first="CREATE TABLE spare AS SELECT randomblob(90000);")) as db,
+          contextlib.closing(sqlite3.connect(source(site, "app.db"), isolation_level=None)) as reader):
+        commit(db)
+        if change == "half_checkpoint":
+            reader.executescript("BEGIN; SELECT * FROM commits")
+        commit(db)
+        watcher = watching_externally(site)
+        same(on_backup(site), 2)
+        before = moment(site)
+        watcher.terminate()
+        watcher.wait()
+        db.executescript(CHANGES[change])
+        old = content_of(on(site, "primary", last))
+        watcher = under_strace(site, "-Df", "-etrace=lseek", "-P/memfd:database", "-P" + source(site, "app.db"),
+                               "-einject=lseek:signal=STOP", words=["folder", "watch", "source"])
+        site.clients.append(watcher)
+        for count in itertools.count(1):
+            until(lambda: stops() >= count, "the watcher stops")
+            if content_of(on(site, "primary", last)) != old:
+                break
+            watcher.send_signal(signal.SIGCONT)
+        watcher.kill()
+        assert tree(on(site, "primary")) != tree(source(site))
+        same(commits_in(site, on(site, "primary")), expected)
+        until(lambda: all(content_if_there(on(site, "b1", name)) == content_of(on(site, "primary", name))
+                          for name in ("app.db", "app.db-wal")), "the backup has both files")
+        site.run("ls", "--at", "now", "--consistent")  # waits for a recovery point
+        site.stop(signal.SIGKILL)
+    lose_primary(site)
+    site.knarr("recover")
+    same(commits_in(site, on(site, "primary")), expected)
+    site.knarr("recover", "--at", before, "--to", site.path("earlier"))
+    same(commits_in(site, site.path("earlier/default/resources/copy")), 2)
+
+
+def test_a_log_that_has_lost_a_commit_does_not_meet_its_pages(site):
+    """We put back the files from before the commit, as a power cut may leave them."""
+    def open_without_checkpoints():
+        db = sqlite3.connect(source(site, "app.db"), isolation_level=None)
+        db.executescript("PRAGMA locking_mode = EXCLUSIVE; PRAGMA wal_autocheckpoint = 0")
+        return contextlib.closing(db)
+
+    create(site, "wal").close()
+    with open_without_checkpoints() as db:
+        db.executescript(COMMIT + "PRAGMA wal_checkpoint(TRUNCATE)")
+        db.executescript("BEGIN; UPDATE commits SET count = 0; UPDATE commits SET count = 1; COMMIT;" + COMMIT)  # like half a checkpoint
+        shutil.copytree(source(site), site.path("flushed"))
+        commit(db)
+        watching(site, {})
+        same((on_backup(site), commits_in(site, on(site, "b1"), ["app.db"])), (3, 3))
+        same(site.stop(), 0)
+    shutil.copytree(site.path("flushed"), source(site), dirs_exist_ok=True)
+    with open_without_checkpoints() as db:
+        db.execute("CREATE TABLE other(value)")
+        site.start()
+        same(on_backup(site), 2)
+
+
+@pytest.mark.parametrize("refused, closes, expected", [("app.db", False, {2, 5}), ("app.db-wal", False, {5}), ("other", True, {6})])
 @pytest.mark.parametrize("way", ["recover", pytest.param("catalog", marks=pytest.mark.slow),
                                  pytest.param("at", marks=pytest.mark.slow), pytest.param("restore", marks=pytest.mark.slow)])
 def test_a_lagging_backup_gives_no_log_that_does_not_fit(site, way, refused, closes, expected):
-    """The backup refuses one file, and so reaches no further recovery point. Its last one may have the emptied log."""
+    """The backup refuses one file, and so reaches no further recovery point. Its last one may have the bridge."""
     def holds(name):
         return content_if_there(on(site, "b1", name)) == content_if_there(on(site, "primary", name))
 
@@ -259,10 +334,13 @@ def test_a_lagging_backup_gives_no_log_that_does_not_fit(site, way, refused, clo
     site.steer("control", "")
     lose_primary(site, catalog=way != "catalog")
     site.run("recover", *(["--at", moment] if way == "at" else []))
-    if way == "recover":
+    if way != "at":
         assert commits_in(site, on(site, "primary")) in expected
+        if refused == "app.db":  # so an older log has come back
+            site.start()
+            until(lambda: holds("app.db") and holds("app.db-wal"), "the backup follows the recovered set")
     elif os.path.exists(on(site, "primary", "app.db")):
-        assert commits_in(site, on(site, "primary")) in {0, 2} | expected
+        assert commits_in(site, on(site, "primary")) in {2, 5} | expected
 
 
 def test_a_renamed_database_does_not_meet_the_old_log(site):
@@ -354,7 +432,7 @@ def test_a_kill_between_the_files_of_a_set_leaves_a_state_that_the_database_had(
             watcher.wait()
             site.stop(signal.SIGKILL)  # which also makes it accept another watcher at once
             site.start()
-            commits_in(site, on(site, "primary"))
+            assert commits_in(site, on(site, "primary")) >= 2 + 4 * turn
             watcher = start_watcher(site)
             until(lambda: site.run("wait").returncode == 0, "the new watcher has sent everything")
             same(on_backup(site), 6 + 4 * turn)
