@@ -61,6 +61,7 @@ struct backup_args {
     const struct backend_kind *kind; /* the plain kind, without the layer that encrypts */
     struct backend_args backend;
     const char *indexes;   /* a directory for the index of the manifest; "": memory */
+    const char *notes;     /* one for the notes that a full place refuses; or NULL */
     const char *relay;     /* at a worker: the mailbox that forwards to the server; else NULL */
     const char *config;    /* the worker's configuration file, to name in advice; or NULL */
     uint64_t window_bytes; /* a lower limit than in TUNE; 0: none */

@@ -483,8 +483,10 @@ fetch_rest(struct job *job, struct transfer *transfer, const char *target, const
         transfer->base_bytes = job->backup->args.relay ? job->old.copy.stored.size : 0;
     }
     outcome = transfer_to_file(transfer, change, report);
-    if (outcome != DONE)
+    if (outcome != DONE) {
+        job->result.size -= MIN(transfer->holes, job->result.size); /* see wanted_bytes() */
         return outcome;
+    }
     content_record(job, transfer->whole);
     if (job->offer.appended && is_plain(job))
         prefixes_put(&job->backup->prefixes, job->item.path, row->size, row->mtime_ns,

@@ -1,6 +1,5 @@
 #include "actors/manifest/history.h"
 
-#include "actors/manifest/thinning.h"
 #include "backends/place/place.h"
 
 #include <inttypes.h>
@@ -19,22 +18,6 @@ history_point_has(uint64_t arrival, const struct message_item *row)
 {
     return row_is_live(row) && row->arrival <= arrival &&
         (row->origin.length == 0 || arrival < row->end_arrival);
-}
-
-/*
- * A point remains a month when keep_days is raised, because the versions around it do not come back.
- * No retention is shorter than a day, so a later `complete_ns` is not the work of an expiry.
- *
- * Test: more_days_hide_no_month, in months_story.py.
- */
-bool
-history_is_month(const struct message_item *point, const struct message_segment *head)
-{
-    const bool is_past_retention = point->end_use_ns + head->keep_days * DAY_NS <= head->use_ns;
-    const bool is_past_expiry =
-        point->since_ns < head->complete_ns && head->complete_ns + DAY_NS <= head->clock_ns;
-
-    return head->keep_months > 0 && (is_past_retention || is_past_expiry);
 }
 
 bool
@@ -266,4 +249,67 @@ history_availability(struct manifest *manifest, const struct message_item *row)
             best = copy_lacks_append(&item.copy, row) ? CONTENT_DOUBTFUL : CONTENT_AVAILABLE;
     bytes_free(&found);
     return best;
+}
+
+/* ---- months --------------------------------------------------------------------------------- */
+
+/* Return the time of the next daily point, or else that of the point in force. */
+static uint64_t
+next_day_ns(struct manifest *manifest, const struct message_item *point)
+{
+    const struct message_segment *head = &manifest->head;
+    struct item next = { .row.arrival = point->arrival };
+    uint64_t since_ns = head->point_arrival > 0 ? head->point_ns : head->clock_ns;
+
+    for (uint64_t after = point->arrival;
+         history_point_from(manifest, after + 1, &next) && next.row.arrival > after;
+         after = next.row.arrival) {
+        if (next.row.period_ns >= DAY_NS) {
+            since_ns = next.row.since_ns;
+            break;
+        }
+    }
+    item_fini(&next);
+    return since_ns;
+}
+
+struct month_facts
+history_month_facts(struct manifest *manifest, const struct message_item *point)
+{
+    return (struct month_facts){ .end_ns = point->end_use_ns,
+        .since_ns = point->since_ns,
+        .next_ns = next_day_ns(manifest, point),
+        .is_first_copy = point->is_first_copy };
+}
+
+bool
+history_ends_month(struct manifest *manifest, const struct message_item *point)
+{
+    return point->period_ns >= DAY_NS &&
+        (point->is_first_copy ||
+            thinning_month_end_ns(point->since_ns) !=
+                thinning_month_end_ns(next_day_ns(manifest, point)));
+}
+
+/*
+ * The history around a month may become incomplete before its own retention has ended:
+ *
+ *     1. A backup lags from 31 October until 10 November, so October's point stays in force.
+ *     2. On 2 December, a version from 2 November expires, which moves `complete_ns` past that point.
+ *     3. Until 10 December, a reader would get no state at all for the end of October.
+ *
+ * Test: a_month_that_has_ended_late_is_offered_all_the_time, in query_test.c.
+ *
+ * A month's end stays one when keep_days is raised. Test: more_days_hide_no_month, in months_story.py.
+ */
+bool
+history_is_month(struct manifest *manifest, const struct message_item *point)
+{
+    const struct message_segment *head = &manifest->head;
+    const uint64_t keep_ns = head->keep_days * DAY_NS;
+    const bool is_overtaken = point->since_ns < head->complete_ns &&
+        (point->since_ns + keep_ns <= head->clock_ns || history_ends_month(manifest, point));
+
+    return head->keep_months > 0 && point->since_ns >= head->months_ns &&
+        (point->end_use_ns + keep_ns <= head->use_ns || is_overtaken);
 }

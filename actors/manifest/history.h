@@ -26,6 +26,7 @@
  * long as an old row needs it, even if only as the prefix of a longer file.
  */
 #include "actors/manifest/manifest.h"
+#include "actors/manifest/thinning.h"
 
 #define OLD_ROWS PRIOR_DIRECTORY "/rows"      /* no file has these paths */
 #define KEPT_POINTS PRIOR_DIRECTORY "/points" /* without the newest, which is in the head */
@@ -36,8 +37,12 @@ const char *history_point_path(uint64_t arrival, char path[PRIOR_PATH_BYTES]);
 /* True if the point with this arrival has the present or old row. No point has a tombstone. */
 bool history_point_has(uint64_t arrival, const struct message_item *row);
 
-/* True if the kept point has outlasted keep_days, or an earlier value of it, in a history with months. */
-bool history_is_month(const struct message_item *point, const struct message_segment *head);
+/* Describe a daily point for thinning_of_month(). */
+struct month_facts history_month_facts(struct manifest *, const struct message_item *point);
+/* True if the point is the last daily one of its month, or has a folder's first copy. */
+bool history_ends_month(struct manifest *, const struct message_item *point);
+/* True if the point is kept as a month: it has all its rows, but the versions around it may be gone. */
+bool history_is_month(struct manifest *, const struct message_item *point);
 
 /*
  * True if a new series has reached a point without this row. The row has then ended with the start

@@ -2,7 +2,6 @@
 
 #include "actors/manifest/query.h"
 #include "actors/manifest/thinning.h"
-#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/names/object.h"
 
@@ -200,87 +199,50 @@ loses_last_version(struct prune_cache *cache, const char *path)
     return is_lost;
 }
 
-struct daily_point {
-    uint64_t arrival, end_ns;
-    bool is_readable_month;
-    struct month_facts facts;
-};
-
-/* Return the daily points on the heap, the oldest first. */
-static struct daily_point *
-list_daily_points(struct manifest *manifest, size_t *count)
-{
-    const struct message_segment *head = &manifest->head;
-    struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
-    const struct message_item *kept = &pages.item.row;
-    struct bytes list = {};
-
-    while (manifest_next_page(manifest, &pages))
-        while (item_pages_next(&pages)) {
-            const struct daily_point point = { kept->arrival, MAX(kept->since_ns + 1, kept->end_ns),
-                history_is_month(kept, head) && kept->since_ns >= head->months_ns,
-                { kept->end_use_ns, kept->since_ns,
-                    head->point_arrival > 0 ? head->point_ns : head->clock_ns,
-                    kept->is_first_copy } };
-
-            if (kept->period_ns >= DAY_NS)
-                bytes_add(&list, (struct view){ (const char *) &point, sizeof point });
-        }
-    item_pages_fini(&pages);
-    struct daily_point *points = (void *) list.at;
-
-    *count = list.length / sizeof *points;
-    for (size_t i = 1; i < *count; i++)
-        points[i - 1].facts.next_ns = points[i].facts.since_ns;
-    return points;
-}
-
-/* Return true if the point would be one of so many months at that time of use. */
-static bool
-is_kept_as_month(const struct daily_point *point, uint64_t months, uint64_t use_ns)
-{
-    const struct retention r = { .keep_months = months,
-        .limit_ns = UINT64_MAX,
-        .certain_ns = use_ns };
-
-    return thinning_of_month(&r, &point->facts) > 0;
-}
-
 void
 prune_add_expiry(struct manifest *manifest, struct prune_scope *scope, struct keep_settings set)
 {
     const struct message_segment *head = &manifest->head;
     const uint64_t keep_ns = MIN(set.days, head->keep_days) * DAY_NS;
-    size_t count;
+    const struct retention r = { .keep_months = MIN(set.months, head->keep_months),
+        .limit_ns = UINT64_MAX,
+        .certain_ns = head->use_ns };
+    struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
+    const struct message_item *kept = &pages.item.row;
 
     if (set.days >= head->keep_days && set.months >= head->keep_months)
         return;
-    AUTO_FREE struct daily_point *points = list_daily_points(manifest, &count);
-
     scope->expired_use_ns = head->use_ns - MIN(keep_ns, head->use_ns);
-    for (size_t i = 0; i < count; i++)
-        if (is_kept_as_month(&points[i], MIN(set.months, head->keep_months), head->use_ns))
-            bytes_add(&scope->spared,
-                (struct view){ (const char *) &points[i].arrival, sizeof points[i].arrival });
+    while (manifest_next_page(manifest, &pages))
+        while (item_pages_next(&pages)) {
+            if (kept->period_ns < DAY_NS)
+                continue;
+            const struct month_facts facts = history_month_facts(manifest, kept);
+
+            if (thinning_of_month(&r, &facts) > 0)
+                bytes_add(&scope->spared,
+                    (struct view){ (const char *) &kept->arrival, sizeof kept->arrival });
+        }
+    item_pages_fini(&pages);
 }
 
 /* Count the months beyond keep_days that would go. Other points may still await their review there. */
 static uint64_t
 count_months(struct manifest *manifest, const struct prune_scope *scope)
 {
-    size_t count;
-    AUTO_FREE struct daily_point *points = list_daily_points(manifest, &count);
+    struct item_pages pages = { ITEMS_BELOW, .directory = KEPT_POINTS };
+    const struct message_item *kept = &pages.item.row;
     uint64_t months = 0;
 
-    for (size_t i = 0; i < count && !scope->path[0]; i++) {
-        const struct daily_point *point = &points[i];
-        const bool expires =
-            scope->expired_use_ns > 0 && !spares_point(scope, point->arrival, point->arrival + 1);
+    while (!scope->path[0] && manifest_next_page(manifest, &pages))
+        while (item_pages_next(&pages)) {
+            const bool expires =
+                scope->expired_use_ns > 0 && !spares_point(scope, kept->arrival, kept->arrival + 1);
 
-        months += point->is_readable_month &&
-            is_kept_as_month(point, manifest->head.keep_months, 0) &&
-            (point->end_ns <= scope->before_ns || expires);
-    }
+            months += history_is_month(manifest, kept) && history_ends_month(manifest, kept) &&
+                (MAX(kept->since_ns + 1, kept->end_ns) <= scope->before_ns || expires);
+        }
+    item_pages_fini(&pages);
     return months;
 }
 

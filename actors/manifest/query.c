@@ -69,6 +69,8 @@ add_point(struct history_span *span, const struct message_segment *head, struct 
     if (point.since_ns > at_ns &&
         (span->nearest.arrival == 0 || point.since_ns < span->nearest.since_ns))
         span->nearest = point;
+    if (span->point.is_month && point.since_ns <= at_ns && at_ns < usable_ns)
+        return; /* it cannot answer, and must not hide the month */
     if (point.since_ns <= at_ns && point.since_ns >= span->point.since_ns) {
         span->point = point;
         span->next_point = (struct history_point){ .arrival = 0 };
@@ -97,25 +99,6 @@ has_missed_tombstones(const struct history *self, const struct history_span *spa
         marker_lacks_tombstones(self->marker, span->point.seq, next_seq);
 }
 
-/*
- * Return true if the point answers even though the history around it is incomplete. That may begin
- * before its own retention has ended:
- *
- *     1. A backup lags from 31 October until 10 November, so October's point stays in force.
- *     2. On 2 December, a version from 2 November expires, which moves `complete_ns` past that point.
- *     3. Until 10 December, a reader would get no state at all for the end of October.
- *
- * Test: a_month_that_has_ended_late_is_offered_all_the_time, in query_test.c.
- */
-static bool
-is_whole_month(const struct message_item *point, const struct message_segment *head)
-{
-    const bool is_overtaken = head->keep_months > 0 && point->since_ns < head->complete_ns &&
-        point->since_ns + head->keep_days * DAY_NS <= head->clock_ns;
-
-    return (history_is_month(point, head) || is_overtaken) && point->since_ns >= head->months_ns;
-}
-
 static struct history_span
 points_around(struct manifest *manifest, uint64_t at_ns, bool is_of_snapshot)
 {
@@ -129,7 +112,7 @@ points_around(struct manifest *manifest, uint64_t at_ns, bool is_of_snapshot)
             if (!is_of_snapshot || thinning_keeps_snapshot(kept->period_ns))
                 add_point(&span, head,
                     (struct history_point){ kept->arrival, kept->seq, kept->since_ns, kept->end_ns,
-                        is_whole_month(kept, head) },
+                        history_is_month(manifest, kept) },
                     at_ns);
     item_pages_fini(&pages);
     if (head->point_arrival > 0)

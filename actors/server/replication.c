@@ -66,8 +66,11 @@ static enum outcome
 start_backup(struct server *s, const struct conf_backend *backend, struct report *report)
 {
     char name[MAILBOX_NAME_BYTES], *indexes = indexes_of(s, backend);
+    AUTO_FREE char *notes = memory_print("%s%s", s->workspace.directory,
+        is_encrypting(&s->primary.encrypted) ? KEYED_INDEXES : PLAIN_INDEXES);
     struct backup_args args = { .kind = backend_kind_find(backend->kind),
         .indexes = indexes,
+        .notes = notes,
         .piece_bytes = SIZE_MAX,
         .small_pulls = NEAR_PULLS,
         .is_read_only = backend->is_read_only };

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* ---- the options ----------------------------------------------------------------------------- */
 
@@ -74,18 +75,28 @@ struct search {
     uint64_t known;
 };
 
+/* Return true if only the server knows: a worker has its own settings, and a bucket a lifecycle rule. */
 static bool
-note_worker(void *search, const struct knarr_backup_status *status)
+needs_server(const struct conf_backend *backup)
+{
+    return backup_has_worker(backup) || (backup->bucket && backup->keep_months > 0);
+}
+
+static bool
+note_backup(void *search, const struct knarr_backup_status *status)
 {
     struct search *self = search;
     const struct conf_backend *backup = conf_find_backup(self->conf, status->backup);
 
-    if (backup && backup_has_worker(backup) && status->is_retention_known) {
-        const ptrdiff_t b = backup - self->conf->backups;
+    if (!backup || !needs_server(backup) || !status->is_retention_known)
+        return true;
+    const ptrdiff_t b = backup - self->conf->backups;
 
+    if (backup_has_worker(backup))
         self->found[b] = (struct keep_settings){ status->set_keep_days, status->set_keep_months };
-        self->known |= UINT64_C(1) << b;
-    }
+    else if (status->keep_months < status->set_keep_months)
+        self->found[b].months = MIN(status->keep_months, backup->keep_months);
+    self->known |= UINT64_C(1) << b;
     return true;
 }
 
@@ -96,7 +107,7 @@ ask_server(struct search *search)
     struct knarr_result result = {};
 
     if (call_has_server() && call_open(&call, &result) && call.knarr)
-        knarr_status(call.knarr, nullptr, nullptr, note_worker, nullptr, search, &result);
+        knarr_status(call.knarr, nullptr, nullptr, note_backup, nullptr, search, &result);
     knarr_result_clear(&result);
     knarr_close(&call.knarr);
 }
@@ -105,18 +116,18 @@ uint64_t
 retention_find(const struct conf *conf, struct keep_settings found[static BACKUPS_MAX])
 {
     struct search search = { conf, found, 0 };
-    bool has_worker = false;
+    bool must_ask = false;
 
     for (size_t b = 0; b < conf->backup_count; b++) {
         const struct conf_backend *backup = &conf->backups[b];
 
         found[b] = (struct keep_settings){ backup->keep_days, backup->keep_months };
-        if (backup_has_worker(backup))
-            has_worker |= !backup->is_standby;
+        if (needs_server(backup))
+            must_ask |= !backup->is_standby;
         else
             search.known |= UINT64_C(1) << b;
     }
-    if (has_worker)
+    if (must_ask)
         ask_server(&search);
     return search.known;
 }

@@ -18,8 +18,9 @@ extern const struct poptOption retention_options[]; /* --keep-days and --keep-mo
 json_t *retention_from_options(struct report *);
 
 /*
- * Find the retention of each of conf->backups. Only a running server knows that of a worker, and
- * only after the worker has connected. Return a bit for each backup whose retention is known.
+ * Find the retention of each of conf->backups. Only a running server knows that of a worker, or the
+ * months that a bucket's lifecycle rule allows, and only after it has reached the backup. Return a bit
+ * for each backup whose retention is known. The others get the values of ov.conf.
  */
 uint64_t retention_find(const struct conf *, struct keep_settings[static BACKUPS_MAX]);
 

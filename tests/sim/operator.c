@@ -5,14 +5,12 @@
 #include "tests/sim/disk/disk.h"
 #include "tests/sim/disk/rot.h"
 #include "tests/sim/losses.h"
-#include "tests/sim/past/ledger.h"
 #include "tests/sim/past/past.h"
 #include "tests/sim/promotions/planned.h"
 #include "tests/sim/rekey.h"
 #include "tests/sim/runtime/clock.h"
 #include "tests/sim/runtime/host.h"
 #include "tests/sim/runtime/mail.h"
-#include "tests/sim/scene.h"
 #include "tests/sim/workers.h"
 #include "tests/sim/world.h"
 #include "transport/verify.h"
@@ -415,16 +413,6 @@ on_findings(struct view findings)
     }
 }
 
-static bool
-is_excused(const struct message_verified *m)
-{
-    static const char finding[] = "damaged among the kept versions";
-
-    return !scene_is_running() && m->unseen.length == 0 &&
-        ledger_may_report_versions(settings_backup_of(m->place)) &&
-        memmem(m->findings.at, m->findings.length, finding, strlen(finding));
-}
-
 /*
  * Check the result of the last scan.  At rest, every finding is a defect: of the replication, or of
  * the scan.
@@ -439,8 +427,7 @@ check_verified(struct view places)
         place = m.tag == VERIFIED ? m.verified.place : place;
         if (m.tag == VERIFIED && begin_rescue(&m.verified))
             return;
-        if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0 &&
-            !is_excused(&m.verified))
+        if (m.tag == VERIFIED && m.verified.findings.length + m.verified.unseen.length > 0)
             world_fail("verify", "%.*s: %.*s %.*s", VIEW(place), VIEW(m.verified.findings),
                 VIEW(m.verified.unseen));
         if (m.tag == COUNTER && world->has_old_key && world->settings.keep_days == 0 &&

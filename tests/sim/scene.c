@@ -277,12 +277,6 @@ __wrap_fault_reach(const char *name)
 }
 
 bool
-scene_is_running(void)
-{
-    return self;
-}
-
-bool
 scene_holds_client(void)
 {
     if (!self || self->await_until_ns == 0)
@@ -402,6 +396,8 @@ read_setting(struct parser *r, const char *word)
         s->is_sync = true;
     else if (strcmp(word, "encryption") == 0)
         s->encrypts = true;
+    else if (strcmp(word, "plain") == 0)
+        s->plain |= 1U << read_backup(r);
     else if (strcmp(word, "redirect") == 0)
         s->redirects |= 1U << read_backup(r);
     else

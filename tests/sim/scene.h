@@ -24,6 +24,5 @@ void scene_read(struct script *, const char *file);
 void scene_perform(const struct action *); /* an ACTION_SCENE */
 void scene_note_answer(const struct action *, uint64_t seq);
 bool scene_holds_client(void); /* true during an `await` */
-bool scene_is_running(void);
 
 #endif

@@ -172,9 +172,15 @@ struct recovery_point {
 /* The removal of old versions (versions/versions.h). A review decides whether one of them goes. */
 struct expiry {
     bool is_due;
-    uint64_t next_ms;       /* the earliest time for the next reviews; UINT64_MAX: reviews run */
-    uint64_t freed_bytes;   /* since the last line in the log */
-    bool wants_room;        /* a change has found no space since the last reviews */
+    uint64_t next_ms;     /* the earliest time for the next reviews; UINT64_MAX: reviews run */
+    uint64_t freed_bytes; /* since the last line in the log */
+
+    bool wants_room;                   /* a change has found no space since the last reviews */
+    uint64_t wanted_bytes;             /* by the smallest of the last such changes */
+    uint64_t spare_bytes, measured_ns; /* what all months would free, at this time of use */
+    uint64_t noted_use_ns;             /* the time in the NOTE_USE; 0: there is none */
+    uint64_t found_use_ns;             /* likewise, at the start of the session */
+
     bool may_end_point;     /* the point in force may expire: see prune_point_in_force() */
     bool has_adopted;       /* priors_adopt_unlisted() has succeeded in this session */
     bool may_have_unlisted; /* a crash may have come between a prior and its item */

@@ -41,7 +41,7 @@ bool point_after_jobs(struct backup *, struct message_segment *);
 bool point_has_news(const struct backup *); /* the head's point differs from the durable one */
 void point_note_saved(struct backup *);     /* the head is durable */
 bool point_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
-void point_note_full(struct backup *);
+void point_note_full(struct backup *, uint64_t wanted_bytes);
 void point_give_up(struct backup *);         /* call before content that the point needs is lost */
 void point_drop_candidates(struct backup *); /* only a later state can become the point */
 

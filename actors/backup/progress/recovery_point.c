@@ -366,8 +366,10 @@ point_drop_candidates(struct backup *self)
 }
 
 void
-point_note_full(struct backup *self)
+point_note_full(struct backup *self, uint64_t wanted_bytes)
 {
+    if (!self->expiry.wants_room || wanted_bytes < self->expiry.wanted_bytes)
+        self->expiry.wanted_bytes = wanted_bytes;
     self->point.lacks_room = self->expiry.is_due = self->expiry.wants_room = true;
 }
 

@@ -331,7 +331,7 @@ miss_version(void *backup, struct fiber *fiber, const char *path)
     struct item prior = { .path = NULL };
 
     if (await_end(self, fiber, is_saving_index) && manifest_get(&self->manifest, path, &prior) &&
-        !prune_finish(self, &prior))
+        !freed_explains(self, &prior))
         expiry_finish_thinning(self, &prior);
     item_fini(&prior);
 }

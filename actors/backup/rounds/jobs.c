@@ -355,6 +355,15 @@ assert_result(const struct job *job)
     assert(!item_is_history(&job->item) && row->origin.length == 0);
 }
 
+/* Return the space that a failed row needs. A transfer knows that better, for a tail or with holes. */
+static uint64_t
+wanted_bytes(const struct job *job, const struct report *report)
+{
+    if (is_full_directory(report))
+        return 0;
+    return job->result.size > 0 ? job->result.size : job->item.row.size;
+}
+
 static void
 record_row(struct job *job, enum outcome outcome, const struct report *report)
 {
@@ -369,7 +378,7 @@ record_row(struct job *job, enum outcome outcome, const struct report *report)
     if (item_is_lacking(&job->old))
         point_note_skipped(self, &job->old, item);
     if (outcome != DONE && versions_are_in_the_way(report))
-        point_note_full(self);
+        point_note_full(self, wanted_bytes(job, report));
     if (outcome == DONE)
         record_new_form(job);
     target_note_result(job, outcome);

@@ -170,7 +170,7 @@ write_segment(struct backup *self, struct fiber *fiber, struct report *report)
     rounds->written_ms = clock_ms();
     rounds->is_full = outcome != DONE && report->cause == CAUSE_NO_SPACE;
     if (rounds->is_full)
-        point_note_full(self);
+        point_note_full(self, UINT64_MAX); /* a segment counts only while it is due */
     if (outcome == DONE)
         manifest_compact(&self->manifest, !self->jobs.all && rounds->is_quiet);
     return rounds->is_full ? DONE : outcome;

@@ -326,7 +326,7 @@ transfer_to_file(struct transfer *self, struct change change, struct report *rep
     enum outcome outcome = write_file(self, change, report);
 
     if (outcome != DONE && report->cause == CAUSE_NO_SPACE && may_have_holes) {
-        change.holes = pull_ask_holes(self->pulls, self->place.fiber, self->item);
+        change.holes = self->holes = pull_ask_holes(self->pulls, self->place.fiber, self->item);
         if (change.holes > 0)
             outcome = write_again(self, change, report);
     }

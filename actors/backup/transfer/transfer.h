@@ -47,6 +47,7 @@ struct transfer {
     /* Results. */
     bool is_shared;           /* the file was to share blocks with change.base */
     struct fingerprint whole; /* size and hash of all bytes */
+    uint64_t holes;           /* of the file; known only if it has not fitted without them */
     bool has_source_failed;   /* the failure came from the source, and not from the place */
 };
 

@@ -670,7 +670,9 @@ expiry_free_content(struct job *job, const struct item *prior, bool is_last_reso
         return false;
     expiry_give_up_content(self, prior);
     job_hold_source(job, prior->path);
+    freed_save_use(job);
     outcome = remove_content(job, prior, action);
+    freed_save_use(job); /* the note may fit only now */
     is_removed = outcome == DONE && job_await_index(job);
     if (is_removed)
         manifest_forget(&self->manifest, prior->path);

@@ -39,6 +39,7 @@ maintenance_run(struct job *job, struct report *report)
             self->manifest.head.series_arrival = 0;
     }
     retire_content(job);
+    freed_settle(job);
     if (expiry->may_have_unlisted && priors_adopt_unlisted(job, report) == DONE) {
         expiry->may_have_unlisted = false;
         expiry->has_adopted = true;
@@ -72,6 +73,7 @@ maintenance_begin(struct backup *self)
         manifest->has_gap || manifest_has_below(manifest, ITEMS_FAILED, "/");
 
     self->expiry = (struct expiry){ .may_have_unlisted = was_interrupted };
+    freed_restore_use(self);
 }
 
 bool
@@ -97,7 +99,7 @@ maintenance_schedule(struct backup *self)
     }
     expiry->is_due = false;
     has_work = has_task || series_has_old_rows(self) || expiry->may_have_unlisted ||
-        expiry_has_reviews(self, &retention) ||
+        freed_can_settle(self) || expiry_has_reviews(self, &retention) ||
         months_find_spare(self, &retention, &(struct history_point){});
     if (has_work)
         expiry->next_ms = UINT64_MAX;

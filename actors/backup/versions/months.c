@@ -7,6 +7,7 @@
 #include "actors/backup/versions/versions.h"
 
 #include "actors/backup/claim/claim.h"
+#include "actors/manifest/prune_scope.h"
 
 #include <sys/param.h>
 
@@ -32,37 +33,15 @@ months_in_effect(const struct backup *self)
     return months;
 }
 
-/* Return the time of the next daily point, or else that of the point in force. */
-static uint64_t
-next_day_ns(struct manifest *manifest, const struct message_item *point)
-{
-    const struct message_segment *head = &manifest->head;
-    struct item next = { .row.arrival = point->arrival };
-    uint64_t since_ns = head->point_arrival > 0 ? head->point_ns : head->clock_ns;
-
-    for (uint64_t after = point->arrival;
-         history_point_from(manifest, after + 1, &next) && next.row.arrival > after;
-         after = next.row.arrival) {
-        if (next.row.period_ns >= DAY_NS) {
-            since_ns = next.row.since_ns;
-            break;
-        }
-    }
-    item_fini(&next);
-    return since_ns;
-}
-
 uint64_t
 months_keep_until_ns(struct backup *self, const struct retention *r,
     const struct message_item *point)
 {
     if (r->keep_months == 0 || point->period_ns < DAY_NS)
         return 0;
-    return thinning_of_month(r,
-        &(struct month_facts){ .end_ns = point->end_use_ns,
-            .since_ns = point->since_ns,
-            .next_ns = next_day_ns(&self->manifest, point),
-            .is_first_copy = point->is_first_copy });
+    const struct month_facts facts = history_month_facts(&self->manifest, point);
+
+    return thinning_of_month(r, &facts);
 }
 
 /* ---- a full place --------------------------------------------------------------------------- */
@@ -76,6 +55,54 @@ may_give_up(const struct backup *self, const struct retention *r)
     return r->is_full && !r->is_suspended && r->keep_months > 0 &&
         self->claim->lifecycle.rules.versioning != VERSIONING_ON &&
         (head->given_up_ns == 0 || head->given_up_ns + WEEK_NS <= r->now_ns);
+}
+
+/*
+ * Return the bytes that we must free. The free space counts only if it explains the failure, which it
+ * does not under a quota. A bucket does not even know it.
+ */
+static uint64_t
+lacking_bytes(const struct backup *self)
+{
+    const uint64_t wanted_bytes = self->expiry.wanted_bytes;
+    struct report ignored;
+    struct space space;
+
+    if (self->rounds.is_full)
+        return 0;
+    if (self->args.kind->space(self->backend, &space, &ignored) != DONE)
+        return wanted_bytes;
+    if (space.free_files == 0)
+        return 0;
+    return space.free_bytes < wanted_bytes ? wanted_bytes - space.free_bytes : wanted_bytes;
+}
+
+/*
+ * A file that can never fit is tried again and again, so we believe for an hour that the months are
+ * too small for it.
+ *
+ * Test: a_file_that_can_never_fit_costs_no_month, in backup_months_test.c.
+ */
+bool
+months_can_help(struct job *job)
+{
+    struct backup *self = job->backup;
+    struct expiry *expiry = &self->expiry;
+    const struct retention r = expiry_retention(self);
+    const struct prune_scope all = { "", .last_arrival = ARRIVAL_MAX,
+        .last_use_ns = r.now_ns - MIN(r.keep_ns, r.now_ns) };
+
+    if (!job_await_index(job) || !may_give_up(self, &r))
+        return false;
+    const uint64_t bytes = lacking_bytes(self);
+
+    if (bytes == 0)
+        return true;
+    if (bytes > expiry->spare_bytes && r.now_ns < expiry->measured_ns + HOUR_NS)
+        return false;
+    expiry->spare_bytes = prune_measure(&self->manifest, &all, ARRIVAL_MAX, job->fiber);
+    expiry->measured_ns = r.now_ns;
+    return bytes <= expiry->spare_bytes && job_await_index(job);
 }
 
 bool

@@ -475,7 +475,7 @@ keep_version(struct job *job, const struct item *old, struct report *report)
         if (outcome == DONE || !may_go_without_prior(job, outcome, report))
             return outcome;
         if (report->cause == CAUSE_NO_SPACE)
-            point_note_full(self);
+            point_note_full(self, is_full_directory(report) ? 0 : old->copy.stored.size);
     }
     if (!is_passed)
         point_give_up(self);

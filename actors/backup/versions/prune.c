@@ -67,118 +67,6 @@ is_held(const struct backup *self, const struct prune *prune, struct message_ala
 
 /* ---- the removal ---------------------------------------------------------------------------- */
 
-/*
- * A full bucket takes no object at all, and a full disk may refuse even an empty file. PRUNE_BEGUN then
- * lies beside the index, and begins with the time. Return that path, on the heap; or NULL if the index is
- * in memory.
- *
- * Test: the scene month_of_a_full_bucket.
- */
-static char *
-begun_beside_index(const struct backup *self)
-{
-    return self->args.indexes[0]
-        ? memory_print("%s/%s/" PRUNE_BEGUN, self->args.indexes, self->claim->marker.id)
-        : nullptr;
-}
-
-static bool
-read_beside_index(const struct backup *self, char path[PATH_BYTES_MAX + 1], uint64_t *before_ns)
-{
-    AUTO_FREE char *file = begun_beside_index(self);
-    AUTO_FREE char *text = file ? disk_read_file(file, 2 * PATH_BYTES_MAX, nullptr) : nullptr;
-    char *rest;
-
-    if (!text)
-        return false;
-    *before_ns = strtoull(text, &rest, 10);
-    snprintf(path, PATH_BYTES_MAX + 1, "%s", rest);
-    return true;
-}
-
-static void
-change_beside_index(const struct backup *self, enum change_kind kind,
-    const struct prune_scope *scope)
-{
-    AUTO_FREE char *file = begun_beside_index(self);
-    AUTO_FREE char *text = memory_print("%" PRIu64 "%s", scope->before_ns, scope->path);
-
-    if (file && kind == PUT)
-        disk_replace_file(file, text, strlen(text));
-    else if (file)
-        disk->unlinkat(AT_FDCWD, file, 0);
-}
-
-/* Read PRUNE_BEGUN. False: there is none. */
-static bool
-read_begun(const struct backup *self, struct blocking place, char path[PATH_BYTES_MAX + 1],
-    uint64_t *before_ns)
-{
-    struct reading begun = { .path = "/" PRUNE_BEGUN, .into = path, .length = PATH_BYTES_MAX };
-    struct report ignored;
-
-    if (read_beside_index(self, path, before_ns))
-        return true;
-    if (!self->args.kind->directory || blocking_read(place, &begun, &ignored) != DONE)
-        return false;
-    path[begun.got] = '\0';
-    *before_ns = begun.entry.mtime_ns;
-    return true;
-}
-
-/*
- * Write or remove PRUNE_BEGUN, unless it describes an earlier prune that went further than this one.
- * A prune must work without it, because the disk may be too full.
- */
-static void
-change_begun(struct job *job, enum change_kind kind, const struct prune_scope *scope)
-{
-    const struct change change = { .kind = kind,
-        .path = "/" PRUNE_BEGUN,
-        .seq = ++job->backup->number,
-        .mode = 0600,
-        .mtime_ns = scope->before_ns,
-        .size = strlen(scope->path),
-        .is_durable = kind == PUT };
-    char path[PATH_BYTES_MAX + 1];
-    uint64_t before_ns;
-    struct report ignored;
-
-    if (read_begun(job->backup, job_place(job), path, &before_ns) &&
-        !prune_reaches(scope, view_of(path), before_ns))
-        return;
-    const bool is_in_place = job->backup->args.kind->directory &&
-        blocking_change(job_place(job), &change, scope->path, &ignored) == DONE;
-
-    change_beside_index(job->backup, is_in_place ? REMOVE : kind, scope);
-}
-
-/*
- * A prune removes content before the manifest can say so. Without this function:
- *
- *     1. We remove some versions. The disk is still too full for a segment.
- *     2. We crash, so their items come back.
- *     3. A scan reports the versions as damaged.
- *
- * Invariant V3 in versions.h: only real damage is reported.
- * Test: a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place, in
- * backup_full_place_test.c.
- */
-bool
-prune_finish(struct backup *self, const struct item *missing)
-{
-    char path[PATH_BYTES_MAX + 1];
-    struct prune_scope begun = { .path = path };
-
-    if (!read_begun(self, backup_place(self, NULL), path, &begun.before_ns) ||
-        !prune_covers_content(&self->manifest, &begun, missing))
-        return false;
-    expiry_give_up_content(self, missing);
-    manifest_forget(&self->manifest, missing->path);
-    manifest_want_segment(&self->manifest);
-    return true;
-}
-
 /* Return false if some content of the scope remains. An alarm may begin while we work. */
 static bool
 free_content(struct job *job, struct prune *prune, bool is_last_resort)
@@ -271,7 +159,8 @@ shorten_history(struct job *job, const struct prune_scope *scope, bool applies_s
 
 /* Have a segment record what has gone, and let the waiting rows use the space. */
 static enum outcome
-record_removal(struct job *job, const struct prune_scope *scope, struct report *report)
+record_removal(struct job *job, enum note note, const char *path, uint64_t time_ns,
+    struct report *report)
 {
     struct backup *self = job->backup;
 
@@ -279,8 +168,10 @@ record_removal(struct job *job, const struct prune_scope *scope, struct report *
     retries_note_solved(self, CAUSE_NO_SPACE);
     if (job_await_manifest(job, report) != DONE || !job_await_index(job))
         return RETRY;
-    if (!self->rounds.is_full)
-        change_begun(job, REMOVE, scope);
+    if (self->rounds.is_full) /* the note may fit only now */
+        freed_note(job, note, path, time_ns);
+    else
+        freed_remove_note(job, note, path, time_ns);
     return DONE;
 }
 
@@ -306,7 +197,7 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
 
     if (job_await_manifest(job, report) != DONE) /* for the newest point */
         return RETRY;
-    change_begun(job, PUT, &prune->scope);
+    freed_note(job, NOTE_PRUNE, prune->path, prune->scope.before_ns);
     is_complete = free_content(job, prune, false);
     if (!is_complete && prune->bytes == 0)
         is_complete = free_content(job, prune, true);
@@ -316,7 +207,7 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
         log_quote(self->args.backend.name), prune->scope.before_ns, prune->bytes,
         is_complete && !fiber_is_cancelled(job->fiber) ? "yes" : "no");
     self->manifest.wants_shrink = catalog_should_shrink(self->manifest.index);
-    if (record_removal(job, &prune->scope, report) != DONE)
+    if (record_removal(job, NOTE_PRUNE, prune->path, prune->scope.before_ns, report) != DONE)
         return RETRY;
     if (is_complete || prune->bytes > 0)
         return DONE;
@@ -324,6 +215,33 @@ remove_versions(struct job *job, struct prune *prune, struct report *report)
         "'%s' cannot free these versions now: pending changes may need them. See " CMD
         "knarr status" CMD_END,
         self->args.backend.name);
+}
+
+/*
+ * Return the time of use by which the old rows of the scope have ended. A date would not do for the
+ * note of a month:
+ *
+ *     1. The clock is years ahead while a version ends, and is then corrected.
+ *     2. We give up the month of that version, and crash before a segment fits.
+ *     3. The version has ended after the month's date, so a scan reports it as damaged.
+ *
+ * Test: a_scan_does_not_miss_a_given_up_month_after_the_clock_has_gone_back, in
+ * backup_months_test.c.
+ */
+static uint64_t
+last_end_ns(struct job *job, const struct prune_scope *scope)
+{
+    struct item_pages pages = { ITEMS_BELOW, .directory = OLD_ROWS };
+    uint64_t end_ns = 1; /* a file's time of 0 would mean "now" */
+
+    while (job_await_index(job) && manifest_next_page(&job->backup->manifest, &pages)) {
+        while (item_pages_next(&pages))
+            if (prune_covers(scope, &pages.item.row))
+                end_ns = MAX(end_ns, pages.item.row.end_use_ns);
+        fiber_pause(job->fiber);
+    }
+    item_pages_fini(&pages);
+    return end_ns;
 }
 
 /* Content that cannot go yet loses its rows all the same, and so expires later. */
@@ -336,7 +254,7 @@ prune_oldest_month(struct job *job)
     struct history_point first;
     struct report ignored;
 
-    if (!job_await_index(job) || !months_find_spare(self, &r, &first))
+    if (!self->expiry.wants_room || !months_can_help(job) || !months_find_spare(self, &r, &first))
         return;
     AUTO_FREE struct prune *prune = memory_new(sizeof *prune + 1);
 
@@ -345,17 +263,19 @@ prune_oldest_month(struct job *job)
     head->given_up_ns = r.now_ns;
     head->shortened_ns = prune->scope.before_ns;
     head->complete_ns = MAX(head->complete_ns, MIN(head->shortened_ns, head->clock_ns - r.keep_ns));
-    change_begun(job, PUT, &prune->scope);
+    const uint64_t end_ns = last_end_ns(job, &prune->scope);
+
+    freed_note(job, NOTE_MONTH, "", end_ns);
     free_content(job, prune, false);
     LOG(WARN, "month_given_up", "backup=%s history_ns=%" PRIu64 " bytes=%" PRIu64,
         log_quote(self->args.backend.name), head->shortened_ns, prune->bytes);
     if (begin_history_at(job, &prune->scope, &first))
-        record_removal(job, &prune->scope, &ignored);
+        record_removal(job, NOTE_MONTH, "", end_ns, &ignored);
 }
 
 /*
  * Let the old rows of the point in force expire. A crash may bring the point back as a month's end, so
- * PRUNE_BEGUN must describe them. No earlier month is left whose damage it could hide.
+ * a note must describe them. No earlier month is left whose damage it could hide.
  *
  * Test: the scene unsaved_end_of_the_last_month.
  */
@@ -368,16 +288,16 @@ prune_point_in_force(struct job *job)
     if (self->manifest.head.keep_months == 0 || !self->point.lacks_room || !job_await_index(job))
         return;
     const struct retention r = expiry_retention(self);
-    const struct prune_scope scope = { "",
-        .before_ns = self->manifest.head.clock_ns - MIN(r.keep_ns, self->manifest.head.clock_ns) };
+    const uint64_t end_ns = r.now_ns - MIN(r.keep_ns, r.now_ns - 1);
 
-    if (!months_spare_point_in_force(self, &r) || !expiry_has_reviews(self, &r))
+    if (!months_spare_point_in_force(self, &r) || !expiry_has_reviews(self, &r) ||
+        !months_can_help(job))
         return;
-    change_begun(job, PUT, &scope);
+    freed_note(job, NOTE_MONTH, "", end_ns);
     self->expiry.may_end_point = true;
     expiry_review_all(job);
     self->expiry.may_end_point = false;
-    record_removal(job, &scope, &ignored);
+    record_removal(job, NOTE_MONTH, "", end_ns, &ignored);
 }
 
 /* ---- orders --------------------------------------------------------------------------------- */

@@ -16,7 +16,7 @@
  * overrule them by naming the order PRUNE_OVERRULING_ORDER.
  *
  * On any disk, PRUNE_BEGUN describes a prune in the same way as an order, until a segment has
- * recorded what it has removed. A bucket's lies beside its index.
+ * recorded what it has removed (freed.c).
  *
  * Another layout of these files must raise the format in the place's marker.
  */

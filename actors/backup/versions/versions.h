@@ -60,6 +60,7 @@
  *     record.c        dates new rows, and keeps old rows and recovery points
  *     prior.c         keeps old content
  *     expiry.c        reviews each old row, prior and point when it is due, and removes or postpones it
+ *     freed.c         tells the next session what a full place has freed
  *     months.c        finds the points that outlast keep_days
  *
  * A function that takes a job runs in that job's fiber, and may wait. For the job of a row,
@@ -93,11 +94,9 @@ void retire_content(struct job *);
 void prune_ask(struct backup *, const struct message_access *); /* accept or refuse a request */
 void prune_watch(struct backup *); /* at a worker: look for the file by which its operator asks */
 void prune_run(struct job *);      /* carry the prune out and answer it, in the maintenance job */
-void prune_oldest_month(struct job *);   /* if the place is full, and may spare one */
-void prune_point_in_force(struct job *); /* likewise, once no month is left */
-void prune_drop(struct backup *);        /* the session ends, so an unfinished prune fails */
-/* Forget missing content if a prune has removed it. False: no prune explains its absence. */
-bool prune_finish(struct backup *, const struct item *missing);
+void prune_oldest_month(struct job *);        /* if the place is full, and may spare one */
+void prune_point_in_force(struct job *);      /* likewise, once no month is left */
+void prune_drop(struct backup *);             /* the session ends, so an unfinished prune fails */
 bool prune_is_preview(const struct backup *); /* the present prune only measures what would go */
 
 /* repair.c */
@@ -191,6 +190,24 @@ void expiry_note_removal(struct backup *, const struct item *old);
 /* Note that an encrypted backup has met a plain copy or place, whose hashes it must erase, too. */
 void expiry_note_plain(struct backup *);
 
+/* freed.c */
+enum note {
+    NOTE_PRUNE, /* the operator prunes the versions of this path that have ended by this date */
+    NOTE_MONTH, /* we give up all versions that have ended by this time of use */
+    NOTE_USE,   /* we free content, and our time of use may have reached this value */
+};
+/* Call before content goes. An existing note is widened until it covers both. */
+void freed_note(struct job *, enum note, const char *path, uint64_t time_ns);
+/* Call when a segment has the removal. A note stays if it goes further. */
+void freed_remove_note(struct job *, enum note, const char *path, uint64_t time_ns);
+void freed_save_use(struct job *);       /* call when content goes */
+void freed_restore_use(struct backup *); /* at the start of a session */
+/* Forget missing content if a note explains its absence. False: none does. */
+bool freed_explains(struct backup *, const struct item *missing);
+/* True if a NOTE_USE exists, although the place has space and all rows again. */
+bool freed_can_settle(const struct backup *);
+void freed_settle(struct job *); /* remove it in that case */
+
 /* months.c */
 uint64_t months_limit_ns(const struct backup *);  /* as in struct retention */
 uint64_t months_in_effect(const struct backup *); /* keep_months, within that limit */
@@ -202,6 +219,11 @@ uint64_t months_keep_until_ns(struct backup *, const struct retention *,
  * first. It may do so once in a week of use, so that no flood of files wipes the year.
  */
 bool months_find_spare(struct backup *, const struct retention *, struct history_point *first);
+/*
+ * Return true if a full place may give up months now, and all of them together would make room for
+ * a segment or a change that has found none.
+ */
+bool months_can_help(struct job *);
 /* Return true if a full place has no earlier month left, and may give up the point in force now. */
 bool months_spare_point_in_force(struct backup *, const struct retention *);
 uint64_t months_shortened_ns(const struct message_segment *head); /* as in PROGRESS */

@@ -1,4 +1,4 @@
-/* list - prints the backups of ov.conf. It needs a server only for the retention at workers. */
+/* list - prints the backups of ov.conf. It needs a server only for what retention_find() asks. */
 
 #include "base/health/remedy.h"
 #include "cli/commands/backup/workers.h"
@@ -10,22 +10,23 @@
 
 static int lists_workers;
 
-/* `retention` is NULL if it is not known. */
+/* Unless the retention `is_known`, only the days of a backup without a worker count. */
 static void
 print_backup_json(const struct conf *conf, const struct conf_backend *backup,
-    const struct keep_settings *retention, struct json *json)
+    struct keep_settings retention, bool is_known, struct json *json)
 {
     json_open(json, NULL, '{');
     json_text(json, "name", backup->name);
     json_text(json, "backend", backup->kind);
     json_text(json, "location", backup_has_worker(backup) ? "" : backup->place);
-    if (retention) {
-        json_number(json, "keep_days", retention->days);
-        json_number(json, "keep_months", retention->months);
-    } else {
+    if (is_known || !backup_has_worker(backup))
+        json_number(json, "keep_days", retention.days);
+    else
         json_nothing(json, "keep_days");
+    if (is_known)
+        json_number(json, "keep_months", retention.months);
+    else
         json_nothing(json, "keep_months");
-    }
     json_flag(json, "encrypted", conf->encrypts && backup->is_encrypted);
     json_close(json, '}');
 }
@@ -33,13 +34,13 @@ print_backup_json(const struct conf *conf, const struct conf_backend *backup,
 /* Only a worker knows its directory. */
 static void
 print_backup(const struct conf *conf, const struct conf_backend *backup,
-    const struct keep_settings *retention)
+    struct keep_settings retention, bool is_known)
 {
     char days[TEXT_FIELD_BYTES], months[TEXT_FIELD_BYTES];
 
     text_line(stdout, "%-12s %-8s %9s %7s  %-10s %s", backup->name, backup->kind,
-        retention ? text_count(retention->days, days) : "-",
-        retention ? text_count(retention->months, months) : "-",
+        is_known || !backup_has_worker(backup) ? text_count(retention.days, days) : "-",
+        is_known ? text_count(retention.months, months) : "-",
         conf->encrypts && backup->is_encrypted ? "yes" : "no",
         backup_has_worker(backup) ? "at a worker; see 'knarr backup list --workers'"
                                   : backup->place);
@@ -69,12 +70,10 @@ run_backup_list(struct call *call)
     else
         puts("BACKUP       BACKEND  KEEP DAYS  MONTHS  ENCRYPTED  LOCATION");
     for (size_t b = 0; b < conf->backup_count; b++) {
-        const struct keep_settings *retention = known >> b & 1 ? &retentions[b] : nullptr;
-
         if (options.json && !conf->backups[b].is_standby)
-            print_backup_json(conf, &conf->backups[b], retention, &json);
+            print_backup_json(conf, &conf->backups[b], retentions[b], known >> b & 1, &json);
         else if (!conf->backups[b].is_standby)
-            print_backup(conf, &conf->backups[b], retention);
+            print_backup(conf, &conf->backups[b], retentions[b], known >> b & 1);
     }
     if (options.json) {
         json_close(&json, ']');

@@ -175,7 +175,7 @@ tell_retention(const struct conf *conf, const char *name, struct bytes *text)
         return;
     const ptrdiff_t b = backup - conf->backups;
 
-    if (retention_find(conf, found) >> b & 1 && found[b].days > 0)
+    if ((retention_find(conf, found) >> b & 1 || !backup_has_worker(backup)) && found[b].days > 0)
         audit_add_line(text, name, "such versions stay for %s%s", retention_describe(found[b]).text,
             backup->bucket ? ". With versioning, the bucket's lifecycle rule decides" : "");
 }

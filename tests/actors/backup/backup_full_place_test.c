@@ -147,7 +147,7 @@ an_old_row_stays_while_its_new_name_waits_for_space(void)
     }
 }
 
-/* See prune_finish(). The crash brings the item of "old" back. The prune has spared "a". */
+/* See freed.c. The crash brings the item of "old" back. The prune has spared "a". */
 static void
 a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place(void)
 {
@@ -161,6 +161,23 @@ a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place(void)
     start_backup();
     check(keeps("a") && count_bad_versions() == 0);
     check(in_place("rm .knarr-prior/*") && count_bad_versions() == 1);
+    end_backup();
+}
+
+/* See freed_note(). Neither prune covers the other. */
+static void
+a_scan_does_not_miss_the_versions_of_two_pruned_paths(void)
+{
+    begin();
+    change("/a", "a");
+    change("/b", "first");
+    change("/b", "b");
+    save_and_fill_place();
+    prune_path_before("/a", NOON + HOUR_NS);
+    prune_path_before("/b", NOON + HOUR_NS + SECOND_NS);
+    crash();
+    start_backup();
+    check(keeps("") && count_bad_versions() == 0);
     end_backup();
 }
 
@@ -217,6 +234,8 @@ static const struct test tests[] = {
         an_old_row_stays_while_its_new_name_waits_for_space },
     { "a scan does not miss a version that was pruned in a full place",
         a_scan_does_not_miss_a_version_that_was_pruned_in_a_full_place },
+    { "a scan does not miss the versions of two pruned paths",
+        a_scan_does_not_miss_the_versions_of_two_pruned_paths },
     { "a prune of a full place frees content that a waiting row wants",
         a_prune_of_a_full_place_frees_content_that_a_waiting_row_wants },
     { "the version before an append survives a removal in a full place",

@@ -216,7 +216,115 @@ a_scan_does_not_miss_a_freed_prior_that_a_later_version_has_claimed(void)
     end_backup();
 }
 
+/* Let a file fail on each of some days, while segments fit. It has 5 bytes, or exceeds the disk. */
+static void
+offer_in_vain(uint64_t size, unsigned days)
+{
+    static const uint8_t hash[CONTENT_HASH_BYTES] = { 1 };
+
+    fault_plan("call=rename,link path=/big do=ENOSPC");
+    while (days-- > 0) {
+        struct message_item row = row_at(++position, "/big", PUT);
+
+        row.size = size;
+        row.hash = content_hash_view(hash);
+        now_ns += DAY_NS;
+        offer_row(row, size == 5 ? "small" : nullptr, size == 5 ? inlined : plain);
+        check(result_of(position) == RETRY);
+        for (int i = 0; i < 4; i++)
+            tick();
+    }
+    fault_plan(nullptr);
+}
+
+static void
+a_file_that_can_never_fit_costs_no_month(void)
+{
+    begin_with_months(12);
+    live_until_december();
+    offer_in_vain(UINT64_C(1) << 50, 9);
+    check(keeps("november october"));
+    offer_in_vain(5, 1);
+    check(keeps("november"));
+    end_backup();
+}
+
+static void
+a_file_that_can_never_fit_does_not_cost_the_last_point(void)
+{
+    begin_with_months(12);
+    tick();
+    offer_in_vain(UINT64_C(1) << 50, 1);
+    change("/a", "new");
+    offer_in_vain(UINT64_C(1) << 50, 7);
+    check(keeps("old"));
+    end_backup();
+}
+
+static void
+a_scan_does_not_miss_a_given_up_month_after_the_clock_has_gone_back(void)
+{
+    begin_with_months(12);
+    live(10);
+    change("/a", "october");
+    live(25);
+    now_ns += 3650 * DAY_NS;
+    change("/a", "november");
+    tick();
+    now_ns -= 3650 * DAY_NS;
+    live(10);
+    check(keeps("october"));
+    fill_place();
+    stay_full(9);
+    check(keeps(""));
+    crash();
+    start_backup();
+    check(count_bad_versions() == 0);
+    end_backup();
+}
+
+static void
+a_scan_does_not_miss_an_expired_version_after_the_clock_has_gone_back(void)
+{
+    begin_with_months(0);
+    change("/a", "new");
+    live(1);
+    fill_place();
+    stay_full(4);
+    check(keeps(""));
+    now_ns -= 30 * DAY_NS;
+    crash();
+    start_backup();
+    check(count_bad_versions() == 0);
+    live(1);
+    check(in_place("test ! -e .knarr-prune-use"));
+    end_backup();
+}
+
+static void
+a_note_that_has_lost_its_time_ends_no_version(void)
+{
+    begin_with_months(0);
+    change("/a", "new");
+    live(1);
+    stop_backup();
+    check(in_place("touch -d '2030-01-01 12:00:01' .knarr-prune-use"));
+    start_backup();
+    live(1);
+    check(keeps("old"));
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a file that can never fit costs no month", a_file_that_can_never_fit_costs_no_month },
+    { "a file that can never fit does not cost the last point",
+        a_file_that_can_never_fit_does_not_cost_the_last_point },
+    { "a scan does not miss a given-up month after the clock has gone back",
+        a_scan_does_not_miss_a_given_up_month_after_the_clock_has_gone_back },
+    { "a scan does not miss an expired version after the clock has gone back",
+        a_scan_does_not_miss_an_expired_version_after_the_clock_has_gone_back },
+    { "a note that has lost its time ends no version",
+        a_note_that_has_lost_its_time_ends_no_version },
     { "a scan does not miss a freed prior that a later version has claimed",
         a_scan_does_not_miss_a_freed_prior_that_a_later_version_has_claimed },
     { "a point from a clock that was behind lets no prune take later months",

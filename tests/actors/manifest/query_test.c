@@ -437,13 +437,15 @@ deferred_rows_share_a_search_for_newer_failures(void)
     check(manifest_has_failure_after(&manifest, 6) && !manifest_has_failure_after(&manifest, 7));
 }
 
+constexpr uint64_t STEP_NS = DAY_NS / 2; /* so that a hundred steps always cross a month's end */
+
 static void
 put_point(uint64_t time, uint64_t next_change, uint64_t end_use_ns)
 {
     const struct message_segment head = { .point_arrival = time,
         .point_seq = time,
-        .point_ns = time,
-        .point_end_ns = next_change };
+        .point_ns = time * STEP_NS,
+        .point_end_ns = next_change * STEP_NS };
     char path[PRIOR_PATH_BYTES];
 
     history_point_path(time, path);
@@ -478,21 +480,21 @@ a_month_answers_for_its_own_state_and_is_named_for_later_times(void)
     put_point(200, 0, 2);
     put_point(300, 0, 5 * DAY_NS);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const struct history_query query = { "/", .at_ns = rows[i].at_ns,
+        const struct history_query query = { "/", .at_ns = rows[i].at_ns * STEP_NS,
             .is_consistent = rows[i].is_consistent };
 
         manifest.head = (struct message_segment){ .series = 1,
             .keep_days = 1,
             .keep_months = rows[i].keep_months,
-            .months_ns = rows[i].months_ns,
-            .complete_ns = 250,
+            .months_ns = rows[i].months_ns * STEP_NS,
+            .complete_ns = 250 * STEP_NS,
             .use_ns = 5 * DAY_NS,
             .point_arrival = 400,
-            .point_ns = 400 };
+            .point_ns = 400 * STEP_NS };
         history_page(&history, &query, &page);
-        const bool is_right = page.span.point.since_ns == rows[i].point_ns &&
-            past_month_ns(&page, 1, &query) == rows[i].month_ns &&
-            page.span.first_ns == rows[i].first_ns;
+        const bool is_right = page.span.point.since_ns == rows[i].point_ns * STEP_NS &&
+            past_month_ns(&page, 1, &query) == rows[i].month_ns * STEP_NS &&
+            page.span.first_ns == rows[i].first_ns * STEP_NS;
 
         if (!is_right)
             fprintf(stderr, "%s\n", rows[i].reason);
@@ -505,7 +507,7 @@ a_month_answers_for_its_own_state_and_is_named_for_later_times(void)
 static void
 a_month_that_has_ended_late_is_offered_all_the_time(void)
 {
-    const struct history_query query = { "/", .at_ns = 150 };
+    const struct history_query query = { "/", .at_ns = 150 * STEP_NS };
     struct history_page page = {};
 
     begin();
@@ -513,17 +515,42 @@ a_month_that_has_ended_late_is_offered_all_the_time(void)
     manifest.head = (struct message_segment){ .series = 1,
         .keep_days = 1,
         .keep_months = 12,
-        .complete_ns = 250,
-        .clock_ns = 5 * DAY_NS,
+        .complete_ns = 250 * STEP_NS,
         .use_ns = 5 * DAY_NS,
         .point_arrival = 400,
-        .point_ns = 5 * DAY_NS };
+        .point_ns = 400 * STEP_NS };
     history_page(&history, &query, &page);
-    check(past_month_ns(&page, 1, &query) == 100 && page.span.first_ns == 100);
+    check(past_month_ns(&page, 1, &query) == 100 * STEP_NS && page.span.first_ns == 100 * STEP_NS);
+    history_page_fini(&page);
+}
+
+/* The point at 102 is in the month of the one at 110, and no expiry has removed it yet. */
+static void
+a_day_of_a_former_primary_is_no_month_and_hides_none(void)
+{
+    const struct history_query query = { "/", .at_ns = 105 * STEP_NS };
+    struct history_page page = {};
+
+    begin();
+    put_point(50, 51, 5 * DAY_NS);
+    put_point(102, 103, 5 * DAY_NS);
+    put_point(110, 111, 5 * DAY_NS);
+    manifest.head = (struct message_segment){ .series = 1,
+        .keep_days = 30,
+        .keep_months = 12,
+        .complete_ns = 120 * STEP_NS,
+        .clock_ns = 130 * STEP_NS,
+        .use_ns = 6 * DAY_NS,
+        .point_arrival = 120,
+        .point_ns = 120 * STEP_NS };
+    history_page(&history, &query, &page);
+    check(past_month_ns(&page, 1, &query) == 50 * STEP_NS);
     history_page_fini(&page);
 }
 
 static const struct test tests[] = {
+    { "a day of a former primary is no month, and hides none",
+        a_day_of_a_former_primary_is_no_month_and_hides_none },
     { "a month that has ended late is offered all the time",
         a_month_that_has_ended_late_is_offered_all_the_time },
     { "a month answers for its own state, and is named for later times",

@@ -126,16 +126,22 @@ pass_days(unsigned days)
 
 /* Our clock outruns the disk's, so we make sure that the directory's time changes. */
 void
-prune_before(uint64_t before_ns)
+prune_path_before(const char *path, uint64_t before_ns)
 {
-    char *order =
-        memory_print("touch -d @%lld order && mv order .knarr-prune && touch -r .knarr-prune .",
-            (long long) (before_ns / SECOND_NS));
+    char *order = memory_print("printf %%s '%s' >order && touch -d @%lld order && "
+                               "mv order .knarr-prune && touch -r .knarr-prune .",
+        path, (long long) (before_ns / SECOND_NS));
 
     check(in_place(order));
     while (in_place("test -e .knarr-prune"))
         try_tick();
     free(order);
+}
+
+void
+prune_before(uint64_t before_ns)
+{
+    prune_path_before("", before_ns);
 }
 
 bool

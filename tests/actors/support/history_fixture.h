@@ -28,6 +28,7 @@ void pass(uint64_t ns);
 void pass_days(unsigned days);
 /* Do as `knarr-worker --versions-before` does, and wait for the prune. The place may be full. */
 void prune_before(uint64_t before_ns);
+void prune_path_before(const char *path, uint64_t before_ns);
 /* Compare the contents of all priors, sorted and joined by spaces. */
 bool keeps(const char *contents);
 /* Read the first item of a search from the segments. The caller frees the item. */

@@ -36,11 +36,11 @@ static struct ledger {
     struct noted_version *versions;
     struct noted_point *points;     /* the newest first */
     struct message_segment attempt; /* the head at the last write */
+    unsigned run;                   /* of that write */
     uint64_t replaced_ns;           /* the end of that head's point, before the next write; or 0 */
     uint64_t replaced_wall_ns;
     uint64_t pruned_ns;                  /* the latest `before_ns` of any prune */
     uint64_t first_arrival, given_up_ns; /* the months before this point were given up then */
-    bool has_freed_unsaved;              /* a crash has brought back a point without its content */
 } * ledgers;
 
 void
@@ -131,7 +131,7 @@ note_item(struct ledger *self, const struct item *item)
 }
 
 /*
- * A crash sets the time of use of a full backup back to its last segment. What had ended by then has
+ * A crash sets the head of a full backup back to its last segment. What had ended by then has
  * aged up to the time that the backup had reached, and may be gone. So may the content of the
  * point that is in force again, but only after all earlier months.
  */
@@ -140,10 +140,8 @@ note_setback(struct ledger *self, const struct message_segment *head, uint64_t r
 {
     if (head->keep_months > 0 && head->point_use_ns + head->keep_days * DAY_NS <= reached_ns &&
         !months_owe_earlier((unsigned) (self - ledgers), head->point_arrival, head->point_ns,
-            reached_ns)) {
+            reached_ns))
         self->first_arrival = MAX(self->first_arrival, head->point_arrival + 1);
-        self->has_freed_unsaved = true;
-    }
     for (struct noted_point *point = self->points; point; point = point->next)
         if (point->end_ns > 0)
             point->aged_ns = MAX(point->aged_ns, reached_ns);
@@ -183,8 +181,11 @@ note_head(struct ledger *self, const struct message_segment *next)
               " complete=%" PRIu64,
         self - ledgers, next->number + 1, next->series, next->point_arrival, next->point_seq,
         next->point_ns, next->point_end_ns, next->clock_ns, next->use_ns, next->complete_ns);
-    if (next->use_ns < head->use_ns && world->filled >> (self - ledgers) & 1)
+    if ((next->use_ns < head->use_ns ||
+            (self->run != world->runs && next->number <= head->number)) &&
+        world->filled >> (self - ledgers) & 1)
         note_setback(self, next, head->use_ns);
+    self->run = world->runs;
     if (next->number == head->number + 1 && head->point_arrival > (last ? last->arrival : 0)) {
         self->points = arena_new(sizeof *last);
         *self->points = (struct noted_point){ last, head->point_arrival, .begin_ns = head->use_ns,
@@ -341,20 +342,6 @@ bool
 ledger_may_lack(unsigned backup, uint64_t arrival, uint64_t since_ns)
 {
     return arrival < ledgers[backup].first_arrival || since_ns <= ledgers[backup].pruned_ns;
-}
-
-bool
-ledger_may_report_versions(unsigned backup)
-{
-    const struct settings *s = &world->settings;
-    const struct ledger *self = &ledgers[backup];
-    const bool has_no_note =
-        settings_is_in_bucket(s, backup) && s->encrypts && !settings_encrypts(s, backup);
-
-    if (self->has_freed_unsaved && s->has_redirected)
-        return true;
-    return (self->first_arrival > 0 || self->pruned_ns > 0) &&
-        (has_no_note || world->has_clock_gone_back);
 }
 
 bool

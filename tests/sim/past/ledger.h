@@ -33,8 +33,6 @@ void ledger_check_thinned(unsigned backup, struct manifest *);
 bool ledger_has_given_up(unsigned backup, uint64_t arrival);
 /* True if a prune or a full place may have taken the point, or after a crash only its content. */
 bool ledger_may_lack(unsigned backup, uint64_t arrival, uint64_t since_ns);
-/* True if a scan may miss versions that the backup has freed before a crash: see simulation.md. */
-bool ledger_may_report_versions(unsigned backup);
 /* Return true if the backup was told to prune at any time. */
 bool ledger_was_pruned(unsigned backup);
 /* Return the last change beyond the point's seq whose row came before the point; or 0. */

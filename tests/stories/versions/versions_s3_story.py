@@ -1,5 +1,6 @@
 """`restore` and `recover --at` from buckets with and without versioning."""
 
+import json
 import os
 import re
 import shutil
@@ -131,6 +132,21 @@ def test_versions_survive_when_the_versioning_or_its_rule_changes(site, service)
     assert count_copies() == 0
     set_up(service, service.bucket, "versioning", VERSIONING.replace("Enabled", "Suspended"))
     assert count_copies() == 2
+
+
+def test_the_list_shows_only_the_months_that_the_lifecycle_rule_allows(site, service):
+    def listed():
+        row, = json.loads(site.knarr("backup", "list", "--json"))
+        return row["keep_days"], row["keep_months"]
+
+    set_up(service, service.bucket, "versioning", VERSIONING)
+    set_up(service, service.bucket, "lifecycle", LIFECYCLE % 100)
+    site.configure([store(service, "b", keep_days=30, keep_months=12)])
+    assert listed() == (30, None), "only the server knows the rule"
+    site.start()
+    site.write("a", "a", "--wait")
+    until(lambda: listed() == (30, 3), "the months within the rule")
+    assert re.search(r"b +s3 +30 +3 ", site.knarr("backup", "list"))
 
 
 def test_a_versioned_bucket_keeps_the_old_form_after_a_new_key(site, service):
