@@ -89,7 +89,7 @@ add_library(knarr_mirror STATIC ${sources})
 target_link_libraries(knarr_mirror PUBLIC knarr_client knarr_conf)
 layer(gateway knarr_client knarr_conf knarr_base PkgConfig::MICROHTTPD PkgConfig::JANSSON
       PkgConfig::EXPAT PkgConfig::ZIP PkgConfig::ZLIB PkgConfig::ARGON2 PkgConfig::SECCOMP
-      PkgConfig::CRYPTO)
+      PkgConfig::CRYPTO PkgConfig::CURL)
 
 include(cmake/programs.cmake)
 include(cmake/install.cmake)

@@ -94,6 +94,7 @@ endif()
 story(commands quick)
 story(usability quick)
 story(table quick)
+story(region quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   story(s3_api quick SWEEP is_a_dictionary SLOW buckets)
   story(s3_web quick SLOW buckets)

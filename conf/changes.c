@@ -295,6 +295,8 @@ compare_backup(struct conf_changes *changes, const struct conf_backend *was,
             memory_print("(other keys or settings)"), false);
     note(changes, memory_print("%s.operations", where), operations_text(was), operations_text(is),
         false);
+    note(changes, memory_print("%s.serve", where), list_text(was->served), list_text(is->served),
+        false);
     compare_rules(changes, memory_print("%s.excludes", where),
         (struct rules){ .all = was->excludes }, (struct rules){ .all = is->excludes });
     free(where);

@@ -42,6 +42,7 @@ backend_fini(struct conf_backend *backend)
     free(backend->place);
     resolved_path_fini(&backend->resolved);
     policies_free(&backend->excludes);
+    text_list_free(backend->served);
 }
 
 static void
@@ -99,6 +100,8 @@ destroy(struct conf *conf)
     free(conf->worker.server);
     free(conf->worker.key);
     free(conf->worker.server_key);
+    free(conf->worker.server_url);
+    free(conf->worker.server_ca_file);
     free(conf->key_file);
     conf_cluster_fini(&conf->cluster);
     vault_fini(&conf->vault);

@@ -72,6 +72,8 @@ struct conf_backend {
     unsigned read_priority;
     /* files that the backup does not receive, see conf/policy.h; or NULL */
     struct policies *excludes;
+    char **served;     /* the buckets of a region (conf/served.h); ends with NULL. Or NULL */
+    bool is_narrow;    /* the backup gets nothing but these buckets */
     bool is_encrypted; /* files are encrypted */
     bool is_read_only; /* no setting: `knarr recover --to` changes no byte of the place */
     /*
@@ -134,6 +136,8 @@ struct conf_worker {
     char *server;            /* "tcp://knarr.example.com:1935" */
     char *key, *server_key;  /* absolute paths of the worker's key and the server's key; or NULL */
     uint64_t bandwidth_mbit; /* limit for each direction; 0: unlimited */
+    /* In a region, whose own address is in `s3` of the configuration; else NULL. */
+    char *server_url, *server_ca_file; /* of the server's S3 API; the file is optional */
 };
 
 enum { FOLDERS_MAX = 64 };
@@ -167,7 +171,7 @@ struct conf {
     char *listen_endpoint; /* the ZeroMQ ROUTER: "ipc:///..." or "tcp://HOST:1934", as in ov.conf */
     char *curve_dir;       /* absolute directory with the keys for encrypted connections; or NULL */
     char *worker_endpoint, *worker_curve_dir; /* the same for workers */
-    struct conf_worker worker;                /* only in the configuration of a worker */
+    struct conf_worker worker;                /* only for a worker, and for its gateway */
     struct conf_cluster cluster;
     struct conf_http http;
     struct conf_s3 s3;

@@ -10,6 +10,8 @@
 #include "gateway/metrics/traffic.h"
 #include "gateway/monitor/monitor.h"
 #include "gateway/ovpack/temp_files.h"
+#include "gateway/region/region.h"
+#include "gateway/region/upstream.h"
 #include "gateway/routes/routes.h"
 #include "gateway/s3/s3.h"
 #include "gateway/server/direct.h"
@@ -75,7 +77,9 @@ confine(const struct gateway *self)
     sandbox_enter(&(struct sandbox){ .endpoint = conf->endpoint,
         .readable = self->root >= 0 ? conf->primary.place : NULL,
         .writable = self->uploads,
-        .marks = marks,
+        .marks = self->board ? NULL : marks,
+        .server_url = conf->worker.server_url,
+        .server_ca_file = conf->worker.server_ca_file,
         .looks_up_users = !self->s3 && !conf->http.root_key });
 }
 
@@ -93,13 +97,14 @@ api_start(struct gateway *self, const struct knarr_identity *identity)
 
 enum outcome
 gateway_start(struct gateway *self, const struct conf *conf, const struct client_key *key,
-    bool is_s3, int listener, struct report *report)
+    bool is_s3, int listener, struct board *of_region, struct report *report)
 {
     struct knarr_identity identity = { .client = "knarr-gateway " KNARR_VERSION };
 
     *self = (struct gateway){ .conf = conf,
         .root = -1,
         .listener = listener,
+        .board = of_region,
         .accepting = HTTP_THREADS };
     self->listener_conf = is_s3 ? &conf->s3.listener : &conf->http.listener;
     listener_url(listener, conf_listener_scheme(self->listener_conf), self->url);
@@ -116,9 +121,13 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     self->connections_max = connections_max() / HTTP_THREADS * HTTP_THREADS;
     budgets_init(&self->readers, &self->guests, self->connections_max);
     self->sessions = sessions_new(conf->endpoint, &identity);
-    self->uploads = make_uploads(conf);
+    self->uploads = of_region ? NULL : make_uploads(conf); /* a region stores no body */
     self->root = direct_root(conf);
-    self->protocol = is_s3 ? &s3_protocol : &api_protocol;
+    self->protocol = of_region ? &region_protocol : is_s3 ? &s3_protocol : &api_protocol;
+    if (of_region) {
+        budget_init_for_strangers(&self->strangers, self->connections_max);
+        upstreams_prepare();
+    }
     if (is_s3)
         s3_start(self);
     confine(self);

@@ -36,6 +36,7 @@
  * request/route.h).
  *
  *     main.c, gateway.c        the options, the start and the end of the process
+ *     region/                  the S3 API beside a worker, which passes on what it cannot answer
  *     routes/  s3/             the two protocols: the table of routes; the S3 API (s3/s3.h)
  *     api/  webdav/  ovpack/   the handlers for files: OpenViking's API, WebDAV, packages
  *     observer/  metrics/      the handlers for the state of the server
@@ -56,7 +57,7 @@
  * Start the gateway: take over `listener`, and confine the process.  Call before any thread starts.
  */
 enum outcome gateway_start(struct gateway *, const struct conf *, const struct client_key *,
-    bool is_s3, int listener, struct report *);
+    bool is_s3, int listener, struct board *of_region, struct report *);
 /*
  * Accept no more connections, and let the open ones end (http/admission.h). A second call
  * can turn a replacement into a stop.

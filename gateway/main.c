@@ -15,6 +15,7 @@
 #include "base/system/heap.h"
 #include "base/system/program.h"
 #include "client/session.h"
+#include "conf/gateway/board.h"
 #include "conf/service.h"
 #include "gateway/core/upload.h"
 #include "gateway/gateway.h"
@@ -129,12 +130,18 @@ serve(const struct options *options)
         upload_encrypt_all();
     }
     log_setup((enum log_level) conf->log_level, conf->log_json);
-    if (options->counters)
+    struct board *board = conf->worker.server_url ? board_map(options->counters) : NULL;
+
+    if (conf->worker.server_url && !board) {
+        perror("knarr-gateway: cannot share memory with the worker");
+        return EXIT_FAILED;
+    }
+    if (options->counters && !board)
         s3_requests_open(options->counters, operation_names, OPERATIONS);
     if (!listener)
         listener = open_listener(conf, options->is_s3, &report);
     if (listener < 0 ||
-        gateway_start(&gateway, conf, &key, options->is_s3, listener, &report) != DONE) {
+        gateway_start(&gateway, conf, &key, options->is_s3, listener, board, &report) != DONE) {
         fprintf(stderr, "%sknarr-gateway: %s\n", log_priority(LEVEL_ERROR),
             remedy_plain(report.text));
         return EXIT_FAILED;

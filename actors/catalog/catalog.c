@@ -267,7 +267,7 @@ reserve_space(struct catalog *self)
     sqlite3_file *log = file_of(self, SQLITE_FCNTL_JOURNAL_POINTER);
     sqlite3_int64 bytes;
 
-    if (!log || self->is_index)
+    if (!log || self->is_cache)
         return;
     bytes = (sqlite3_int64) catalog_size_bytes(self) + RESERVE_BYTES;
     log->pMethods->xFileControl(log, SQLITE_FCNTL_CHUNK_SIZE, &(int){ RESERVE_STEP_BYTES });
@@ -506,7 +506,7 @@ open_all(struct catalog *self, struct report *report)
     error = sqlite3_open_v2(self->file, &self->db,
         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE, NULL);
     outcome = error == SQLITE_OK ? execute(self, settings, report) : describe(self, error, report);
-    if (outcome == DONE && self->is_index)
+    if (outcome == DONE && self->is_cache)
         outcome = execute(self, "PRAGMA synchronous = NORMAL;", report);
     if (outcome == DONE)
         sqlite3_file_control(self->db, "main", SQLITE_FCNTL_PERSIST_WAL, &(int){ 1 });
@@ -534,7 +534,7 @@ catalog_new(const char *directory, bool is_index)
 
     self->file = directory ? memory_print("%s%s", directory, *directory ? "/catalog.db" : "")
                            : memory_print(IN_MEMORY);
-    self->is_index = is_index;
+    self->is_index = self->is_cache = is_index;
     mutex_init(&self->sharing.lock);
     mutex_init(&self->sharing.turnstile);
     self->sharing.changed = condition_new();
@@ -542,9 +542,8 @@ catalog_new(const char *directory, bool is_index)
 }
 
 static enum outcome
-open_in(struct catalog **catalog, const char *directory, bool is_index, struct report *report)
+open_new(struct catalog **catalog, struct catalog *self, struct report *report)
 {
-    struct catalog *self = catalog_new(directory, is_index);
     const enum outcome outcome = open_all(self, report);
 
     if (outcome != DONE)
@@ -556,7 +555,7 @@ open_in(struct catalog **catalog, const char *directory, bool is_index, struct r
 enum outcome
 catalog_open(struct catalog **catalog, const char *directory, struct report *report)
 {
-    return open_in(catalog, directory, false, report);
+    return open_new(catalog, catalog_new(directory, false), report);
 }
 
 enum outcome
@@ -584,7 +583,16 @@ catalog_open_read_only(struct catalog **catalog, const char *directory, struct r
 enum outcome
 catalog_open_index(struct catalog **catalog, const char *directory, struct report *report)
 {
-    return open_in(catalog, directory, true, report);
+    return open_new(catalog, catalog_new(directory, true), report);
+}
+
+enum outcome
+catalog_open_cache(struct catalog **catalog, const char *directory, struct report *report)
+{
+    struct catalog *self = catalog_new(directory, false);
+
+    self->is_cache = true;
+    return open_new(catalog, self, report);
 }
 
 bool

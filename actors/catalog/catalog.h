@@ -142,6 +142,8 @@ enum outcome catalog_open(struct catalog **, const char *directory, struct repor
 enum outcome catalog_open_read_only(struct catalog **, const char *directory, struct report *);
 /* Open a backup's index, without syncs. Directory NULL: in memory; "": a temporary file. */
 enum outcome catalog_open_index(struct catalog **, const char *directory, struct report *);
+/* Open a catalog of rows without syncs, for a region. A power cut may undo the last commits. */
+enum outcome catalog_open_cache(struct catalog **, const char *directory, struct report *);
 /*
  * Keep SQLite from resolving the links in an absolute path, in the whole process. It would otherwise
  * turn /proc/self/fd/N back into a path that another user may control. Call once, before any catalog is open.
@@ -210,6 +212,8 @@ void catalog_backups(struct catalog *, void (*each)(void *context, const struct 
 enum outcome catalog_use_keys(struct catalog *, struct keys *, bool encrypts, struct report *);
 /* Commit, and erase what is left of replaced rows in the database and in its write-ahead file. */
 void catalog_erase_remnants(struct catalog *);
+/* Make the commits of a cache durable. */
+void catalog_sync(struct catalog *);
 /* True if enough pages are unused to be worth a copy of the database, and the disk has room for it. */
 bool catalog_should_shrink(struct catalog *);
 /* Commit, and give the unused pages back to the disk. A failure changes nothing. */

@@ -313,6 +313,7 @@ struct catalog {
     struct catalog_totals totals;
     uint64_t digest, digest_key; /* the id of its root key; 0: the digest is unknown */
     bool is_index, is_read_only;
+    bool is_cache;                  /* can be built again, so a commit needs no sync */
     char reason[REPORT_TEXT_BYTES]; /* of the last failed path that was read */
     char *holders;                  /* returned by the last lookup in `redirected` */
     struct attributes attributes;   /* of the last row that was read */

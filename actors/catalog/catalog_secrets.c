@@ -111,6 +111,17 @@ catalog_erase_remnants(struct catalog *self)
     catalog_unlock(self);
 }
 
+void
+catalog_sync(struct catalog *self)
+{
+    catalog_lock(self);
+    if (catalog_run_or_break(self, catalog_begin(self, COMMIT))) {
+        sqlite3_wal_checkpoint_v2(self->db, "main", SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+        catalog_run_or_break(self, catalog_begin(self, BEGIN));
+    }
+    catalog_unlock(self);
+}
+
 enum outcome
 catalog_use_keys(struct catalog *self, struct keys *keys, bool encrypts, struct report *report)
 {

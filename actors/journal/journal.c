@@ -13,6 +13,7 @@
 #include "actors/journal/cluster/node.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/polls.h"
+#include "actors/journal/feed/regions.h"
 #include "actors/journal/feed/retained.h"
 #include "actors/journal/feed/waits.h"
 #include "actors/journal/health/health.h"
@@ -120,6 +121,13 @@ on_inspected(void *arg, struct envelope *envelope)
 }
 
 static void
+on_read_response(void *self, struct envelope *envelope)
+{
+    if (!regions_take_key_list(self, envelope))
+        on_fetched(self, envelope);
+}
+
+static void
 on_scanned(void *arg, struct envelope *envelope)
 {
     struct journal *self = arg;
@@ -207,7 +215,7 @@ static const struct handler handlers[] = {
     { STAGE, on_stage },
     { DATA, on_stage_data },
     { UNSTAGE, on_unstage },
-    { READ_RESPONSE, on_fetched },
+    { READ_RESPONSE, on_read_response },
     { INSPECTED, on_inspected },
     { PROGRESS, on_progress },
     { FOLLOW, on_follow },
@@ -215,6 +223,7 @@ static const struct handler handlers[] = {
     { RESEND, on_resend },
     { AWAIT, on_await },
     { CHANGES, on_poll },
+    { QUESTION, on_question },
     { CANCEL, on_cancel_wait },
     { FINISH, on_finish },
     { RECONFIGURE, on_reconfigure },

@@ -240,16 +240,23 @@ note_processed(struct search *self, struct view relative)
     self->last[relative.length] = '\0';
 }
 
+/* Ask the primary for what the row of the current entry lacks. A region has no primary. */
+static enum outcome
+complete_row(struct search *self, struct file *file, struct attributes *attributes)
+{
+    if (!self->sources->primary)
+        return report_set(self->report, REFUSED, CAUSE_ELSEWHERE, "a row is not complete");
+    return files_lookup(self->sources->catalog, source_primary(self->sources, self->fiber),
+        self->path, file, attributes, self->report);
+}
+
 static enum outcome
 visit_for_details(struct search *self, const struct child *child, struct attributes *attributes)
 {
     char uri[URI_BYTES_MAX + 1];
     struct message message;
     struct file file = { .entry = child->entry };
-    const enum outcome outcome = child->is_complete
-        ? DONE
-        : files_lookup(self->sources->catalog, source_primary(self->sources, self->fiber),
-              self->path, &file, attributes, self->report);
+    const enum outcome outcome = child->is_complete ? DONE : complete_row(self, &file, attributes);
 
     if (outcome != DONE || !path_to_uri(view_of(self->path), uri)) {
         self->descends = false;

@@ -251,7 +251,7 @@ connection_limit_restrict(const char *endpoint)
     const char *path = endpoint + strlen("ipc://");
     struct stat found;
 
-    if (strncmp(endpoint, "ipc://", strlen("ipc://")) != 0)
+    if (strncmp(endpoint, "ipc://", strlen("ipc://")) != 0 || *path == '@') /* it has no file */
         return true;
     if (stat(path, &found) != 0)
         return false;

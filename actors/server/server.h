@@ -17,9 +17,9 @@
  * stops the actors, the gateways and the watchers of folders.
  */
 
+#include "actors/gateways/gateways.h"
 #include "actors/journal/journal.h"
 #include "actors/router/router.h"
-#include "actors/server/gateways.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/workers.h"
 #include "actors/server/places/workspace.h"

@@ -193,7 +193,7 @@ is_for_journal(const struct message *message)
     if (message->tag == SCANNED)
         return message->scanned.session > 0;
     return message->tag == FOLLOW || message->tag == PROGRESS || message->tag == RESEND ||
-        message->tag == NODE_REPORT || message->tag == STORED_FOLDERS;
+        message->tag == NODE_REPORT || message->tag == STORED_FOLDERS || message->tag == QUESTION;
 }
 
 static void

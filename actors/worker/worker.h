@@ -13,7 +13,7 @@
  */
 
 #include "backends/backend.h"
-#include "conf/cluster.h"
+#include "conf/conf.h"
 
 struct worker_args {
     const char *server; /* "tcp://knarr.example.com:1935"; for a cluster, a list with commas */
@@ -27,9 +27,10 @@ struct worker_args {
      * mailbox is "leader", and a LEADER there names the server.
      */
     const struct cluster_key *node_key;
-    const char *config; /* the path of the worker's configuration; or NULL */
-    uint64_t rate;      /* bytes a second in each direction; 0: no limit */
-    int stop;           /* the worker stops when the descriptor is readable */
+    struct conf *region; /* the worker's configuration, if it has `s3_api`; else NULL */
+    const char *config;  /* the path of the worker's configuration; or NULL */
+    uint64_t rate;       /* bytes a second in each direction; 0: no limit */
+    int stop;            /* the worker stops when the descriptor is readable */
 };
 
 /* Run until stopped, and return DONE.  Fails with a report if the worker cannot start. */

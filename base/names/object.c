@@ -1,10 +1,13 @@
 #include "base/names/object.h"
 
+#include "base/attributes.h"
+#include "base/content_hash.h"
 #include "base/memory.h"
 #include "base/names/path.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <xxhash.h>
 
 enum { BUCKET_BYTES_MIN = 3, BUCKET_BYTES_MAX = 63, ESCAPE_BYTES = 4, PART_DIGITS = 5 };
 
@@ -173,4 +176,13 @@ bool
 path_is_in_snapshot(struct view path)
 {
     return view_is(path, SNAPSHOT_DIRECTORY) || path_is_under(path, view_of(SNAPSHOT_DIRECTORY));
+}
+
+/* The stamp is odd, and below 2^59, so that a header can carry it in 18 digits. */
+uint64_t
+object_stamp(uint64_t size, uint64_t mtime_ns, struct view attributes)
+{
+    const struct view shown = attributes_ordinary(attributes);
+
+    return XXH3_64bits_withSeed(shown.at, shown.length, read_version(size, mtime_ns)) >> 5 | 1;
 }

@@ -62,6 +62,13 @@ unsigned part_number_of(struct view path);
 /* Return the path or the URI of a part, on the heap. */
 char *part_path(const char *directory, uint64_t number);
 
+/*
+ * Return a number that changes with everything that S3 tells about an object, and is equal at the
+ * server and in a region. It is never 0, nor NO_OBJECT_STAMP.
+ */
+enum { NO_OBJECT_STAMP = 2 };
+uint64_t object_stamp(uint64_t size, uint64_t mtime_ns, struct view attributes);
+
 /* True for SNAPSHOT_DIRECTORY and for all paths below. */
 bool path_is_in_snapshot(struct view path);
 

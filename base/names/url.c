@@ -119,3 +119,17 @@ url_public(const char *url)
         login.at + login.length);
     return shown;
 }
+
+unsigned
+url_port(const char *text)
+{
+    struct url url;
+
+    if (!url_parse(text, &url))
+        return 0;
+    const char *after = url.host.at + url.host.length + (*url.authority.at == '[');
+
+    if (after + 1 < url.authority.at + url.authority.length)
+        return (unsigned) strtoul(after + 1, NULL, 10);
+    return url.scheme.length == strlen("https") ? 443 : 80;
+}

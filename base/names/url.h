@@ -33,6 +33,8 @@ struct url {
 bool url_parse(const char *text, struct url *);
 /* Return true for a valid URL with the scheme http or https. */
 bool url_is_http(const char *text);
+/* Return the port of an http:// or https:// address, which may be the default of its scheme. */
+unsigned url_port(const char *url);
 /* Return only the authority. */
 struct view url_authority(const char *url);
 /* Return true for an http:// or https:// address with a login, and false for any other text. */

@@ -42,3 +42,9 @@ lease_check(struct report *report)
     }
     return DONE;
 }
+
+bool
+lease_is_valid(void)
+{
+    return clock_boot_ms() < until_ms;
+}

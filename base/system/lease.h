@@ -22,4 +22,6 @@ void lease_explain(const char *reason);  /* for the report of lease_check() */
  */
 enum outcome lease_check(struct report *);
 
+bool lease_is_valid(void); /* never waits */
+
 #endif

@@ -9,7 +9,9 @@
 #include <spawn.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -74,4 +76,28 @@ bool
 program_end_with(pid_t parent, int signal)
 {
     return prctl(PR_SET_PDEATHSIG, signal) == 0 && getppid() == parent;
+}
+
+int
+program_memory_new(const char *name, size_t bytes)
+{
+    const int fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    const bool is_sealed = fd >= 0 && ftruncate(fd, (off_t) bytes) == 0 &&
+        fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0;
+    const int moved = is_sealed ? fcntl(fd, F_DUPFD_CLOEXEC, PROGRAM_MEMORY) : -1;
+
+    if (fd >= 0)
+        close(fd);
+    return moved;
+}
+
+void
+program_raise_descriptor_limit(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &limit); /* doctor reports a limit that stays too low */
 }

@@ -23,6 +23,15 @@ struct inheritance {
     int watchdog; /* becomes PROGRAM_WATCHDOG, unless it is lower; needs a socket */
 };
 
+/*
+ * Create zeroed memory for `memory` of a struct inheritance. The child cannot cut it short. Returns
+ * the descriptor, or -1 with errno.
+ */
+int program_memory_new(const char *name, size_t bytes);
+
+/* Raise the limit of open files to the hard limit, because the shell's usual limit is low. */
+void program_raise_descriptor_limit(void);
+
 /* Start a child process. Returns 0 or an errno. */
 int program_spawn(pid_t *child, const char *program, char *const arguments[], struct inheritance);
 

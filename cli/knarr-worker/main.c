@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/system/notify.h"
+#include "base/system/program.h"
 #include "cli/commands/backup/old_journal.h"
 #include "cli/knarr-worker/join.h"
 #include "cli/knarr-worker/prune.h"
@@ -57,11 +58,12 @@ open_signals(void)
     sigaddset(&set, SIGTERM);
     sigaddset(&set, SIGINT);
     pthread_sigmask(SIG_BLOCK, &set, NULL);
+    signal(SIGIO, SIG_IGN); /* a region looks at its gateway often enough without it */
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
 static int
-serve(const struct conf *conf)
+serve(struct conf *conf)
 {
     const struct conf_backend *backup = &conf->backups[0];
     char file[PATH_MAX];
@@ -75,12 +77,14 @@ serve(const struct conf *conf)
             .keep_months = backup->keep_months },
         .key = conf->worker.key,
         .server_key = conf->worker.server_key,
+        .region = conf->s3.is_on ? conf : NULL,
         .config = realpath(conf->file, file),
         .rate = conf->worker.bandwidth_mbit * 1000000 / 8,
         .stop = open_signals(),
     };
     struct report report;
 
+    program_raise_descriptor_limit();
     log_setup((enum log_level) conf->log_level, conf->log_json);
     printf("knarr-worker %s has %s (%s) for %s\n", KNARR_VERSION, backup->name, backup->place,
         conf->worker.server);

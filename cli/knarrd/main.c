@@ -27,7 +27,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 static struct {
@@ -135,21 +134,6 @@ run(poptContext context, const struct command *command)
     return EXIT_DONE;
 }
 
-/*
- * Raise the limit of open files to the hard limit.  Every backup needs a few dozen descriptors, and
- * the shell's usual limit is low.
- */
-static void
-raise_descriptor_limit(void)
-{
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit); /* doctor reports a limit that stays too low */
-}
-
 int
 main(int argc, const char **argv)
 {
@@ -159,7 +143,7 @@ main(int argc, const char **argv)
 
     session_program.is_own = result_keeps_marks = true;
     fault_install();
-    raise_descriptor_limit();
+    program_raise_descriptor_limit();
     if (line_is_called(argv, "knarr") || line_is_called(argv, "openviking") ||
         (command && strcmp(command->name, "doctor") == 0))
         return line_run(argc, argv);

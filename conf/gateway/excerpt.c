@@ -49,6 +49,25 @@ small_conf(const struct conf *conf, bool is_s3)
     return text;
 }
 
+/* A region's gateway takes the worker's place for the workspace and the primary. */
+static char *
+region_conf(const struct conf *conf)
+{
+    json_t *section = s3_section(conf, false), *domains = json_array(), *json;
+    char *text;
+
+    for (char *const *domain = conf->s3.domains; domain && *domain; domain++)
+        json_array_append_new(domains, json_string(*domain));
+    json_object_set_new(section, "domains", domains);
+    json = json_pack("{s:o, s:{s:s, s:{s:{s:O*, s:O*}}}}", "s3_api", section, "storage",
+        "workspace", conf->backups[0].place, "agfs", "knarr", "log_level",
+        json_object_get(conf->json, "log_level"), "log_format",
+        json_object_get(conf->json, "log_format"));
+    text = json_dumps(json, JSON_COMPACT);
+    json_decref(json);
+    return text;
+}
+
 static bool
 put(int fd, const char *text)
 {
@@ -72,16 +91,22 @@ put_backend(int fd, const struct conf_backend *backend)
 static bool
 put_facts(int fd, const struct conf *conf)
 {
-    return put(fd, conf->cluster.name ? conf->cluster.name : "") && put_flag(fd, conf->encrypts) &&
-        put_flag(fd, conf->has_redirects) && put_flag(fd, conf->has_excludes) &&
-        put_flag(fd, conf->has_read_backups) && put_backend(fd, &conf->primary);
+    const struct conf_worker *worker = &conf->worker;
+    const bool has_region = put(fd, worker->server_url ? worker->server_url : "") &&
+        put(fd, worker->server_ca_file ? worker->server_ca_file : "") &&
+        put(fd, worker->server_url ? conf->endpoint : "");
+
+    return has_region && put(fd, conf->cluster.name ? conf->cluster.name : "") &&
+        put_flag(fd, conf->encrypts) && put_flag(fd, conf->has_redirects) &&
+        put_flag(fd, conf->has_excludes) && put_flag(fd, conf->has_read_backups) &&
+        put_backend(fd, worker->server_url ? &conf->backups[0] : &conf->primary);
 }
 
 int
 excerpt_write(const struct conf *conf, bool is_s3, const struct client_key *key)
 {
     const int fd = memfd_create("excerpt", MFD_CLOEXEC);
-    char *json = small_conf(conf, is_s3);
+    char *json = conf->worker.server_url ? region_conf(conf) : small_conf(conf, is_s3);
     bool is_written = fd >= 0 && put(fd, json) && write(fd, key, sizeof *key) == sizeof *key &&
         put_facts(fd, conf);
 
@@ -136,6 +161,15 @@ take_backend(FILE *excerpt, struct conf_backend *backend)
 static void
 take_facts(FILE *excerpt, struct conf *conf)
 {
+    char *endpoint;
+
+    conf->worker.server_url = take(excerpt);
+    conf->worker.server_ca_file = take(excerpt);
+    endpoint = take(excerpt);
+    if (endpoint) {
+        free(conf->endpoint);
+        conf->endpoint = endpoint;
+    }
     conf->cluster.name = take(excerpt);
     conf->encrypts = conf->primary.is_encrypted = take_flag(excerpt);
     conf->has_redirects = take_flag(excerpt);

@@ -37,9 +37,9 @@ listed_key_read(struct listed_key *self, const char *name, json_t *record)
     json_t *buckets = NULL;
 
     *self = (struct listed_key){ .name = name, .record = record };
-    if (json_unpack(record, "{s:s, s:s, s?s, s?s, s?o, s?I}", "role", &self->role, "account",
+    if (json_unpack(record, "{s:s, s:s, s?s, s?s, s?o, s?I, s?s}", "role", &self->role, "account",
             &self->account, "user", &self->user, "parent", &self->parent, "buckets", &buckets,
-            "end", &self->end_s) != 0)
+            "end", &self->end_s, "secret", &self->secret) != 0)
         return false;
     for (size_t i = 0; i < json_array_size(buckets) && i < KEY_BUCKETS_MAX; i++)
         self->buckets[i] = (char *) (uintptr_t) json_string_value(json_array_get(buckets, i));
@@ -56,7 +56,7 @@ listed_key_is_known(const struct listed_key *self)
 {
     static const char *const roles[] = { "admin", "user", "read-write", "read-only", "add-only" };
     static const char *const fields[] = { "role", "account", "user", "parent", "buckets", "end",
-        "salt" };
+        "salt", "secret" };
     size_t known_fields = 0;
     bool has_known_role = false;
 

@@ -29,6 +29,7 @@
 #include <jansson.h>
 
 #define GATEWAY_ACCOUNT "knarr.gateway"
+#define SETTINGS_BUCKET "settings" /* in that account; see gateway/s3/objects/settings.h */
 #define KEY_LIST_URI "viking://resources/keys"
 #define KEY_LIST_PATH "/" GATEWAY_ACCOUNT "/resources/keys"
 
@@ -42,6 +43,7 @@ enum {
 struct listed_key { /* the texts belong to the list */
     const char *name, *role, *account;
     const char *user, *parent; /* exactly one is set: for HTTP, or for S3 */
+    const char *secret;        /* counts only in a region's list (conf/served.h); or NULL */
     json_int_t end_s;          /* since the epoch; 0: no end */
     json_t *record;
     struct conf_s3_key s3; /* without a secret */

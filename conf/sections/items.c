@@ -5,6 +5,7 @@
 #include "conf/sections/kinds.h"
 #include "conf/sections/rules.h"
 #include "conf/sections/sections.h"
+#include "conf/served.h"
 
 enum { NAME_BYTES = 128 };
 
@@ -118,6 +119,48 @@ read_place_encryption(struct conf_reader *self, json_t *json, const struct json_
             "false");
 }
 
+/* ---- a region ------------------------------------------------------------------- */
+
+static void
+read_served(struct conf_reader *self, json_t *json, const struct json_path *where, void *target)
+{
+    struct conf_backend *backup = ((struct item *) target)->backup;
+    struct shown shown;
+
+    if (json_array_size(json) > SERVED_BUCKETS_MAX)
+        complain(self, where, "a region serves at most %d buckets", SERVED_BUCKETS_MAX);
+    backup->served = read_text_list(self, json, where);
+    for (size_t i = 0; backup->served[i]; i++) {
+        check_bucket_name(self, backup->served[i], &(struct json_path){ where, NULL, i });
+        if (conf_s3_mapping(&self->conf->s3, backup->served[i]))
+            complain(self, &(struct json_path){ where, NULL, i },
+                "s3_api.buckets maps %s to a directory, so no region can serve it",
+                show_text(backup->served[i], &shown));
+    }
+    if (!backup->served[0]) {
+        text_list_free(backup->served);
+        backup->served = NULL;
+    }
+}
+
+static void
+check_region(struct conf_reader *self, const struct json_path *at_item,
+    const struct conf_backend *backup)
+{
+    const struct json_path where = { at_item, "serve", 0 };
+
+    if (self->conf->worker.server)
+        complain(self, &where, "the server's ov.conf names the buckets that a region serves");
+    else if (!backup_has_worker(backup) || !backup->receives)
+        complain(self, &where, "only a 'remote' backup that receives changes can serve buckets");
+    else if (backup->is_encrypted)
+        complain(self, &where,
+            "a region has no root key, so it cannot serve from an encrypted backup; add a second "
+            "backup with 'knarr backup add NAME --worker --serve BUCKET'");
+    else if (!self->conf->s3.is_on)
+        complain(self, &where, "there are no buckets without the section s3_api");
+}
+
 /* ---- the item ------------------------------------------------------------------------ */
 
 static const struct key item_keys[] = {
@@ -146,6 +189,7 @@ static const struct key item_keys[] = {
     { ROW_UNUSED("timeout", "OpenViking ignores the setting, too"), .may_be_null = true },
     { ROW_READ("encryption", read_place_encryption), .may_be_null = true },
     { ROW_READ("operations", read_operations), .may_be_null = true },
+    { ROW_READ("serve", read_served) },
     { ROW_ALLOWED("excludes", KEY_LIST), .may_be_null = true },
 };
 const struct object item_object = OBJECT("a backup", item_keys);
@@ -242,6 +286,8 @@ read_item(struct conf_reader *self, json_t *json, const struct json_path *where,
         parameters_resolve(self, json, where, kind, item.backup);
     if (kind)
         set_retention(self, json, where, &item);
+    if (kind && item.backup->served)
+        check_region(self, where, item.backup);
     self->conf->has_read_backups |= item.backup->serves_reads;
     read_excludes(self, json, where, item.backup);
     free(item.name);

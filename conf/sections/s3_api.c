@@ -15,7 +15,7 @@
 
 enum { PORT_MAX = 65535, ACCESS_KEY_BYTES_MAX = 128 };
 
-static void
+void
 check_bucket_name(struct conf_reader *self, const char *name, const struct json_path *where)
 {
     const char *flaw = bucket_name_flaw(view_of(name));
@@ -243,6 +243,42 @@ read_s3_api(struct conf_reader *self, json_t *json, const struct json_path *wher
         complain(self, &(struct json_path){ where, "public_url", 0 },
             "%s is not a URL such as 'https://s3.example.com'", show_text(s3->public_url, &shown));
     read_listener(self, &s3->listener, where);
+}
+
+/* ---- s3_api of a worker ------------------------------------------------------------------ */
+
+/* Keys, domains and buckets come from the server. */
+static const struct key region_keys[] = {
+    { ROW_TEXT("listen", conf, s3.listen, "127.0.0.1:9000") },
+    { ROW_TEXT("server_url", conf, worker.server_url, NULL) },
+    { ROW_TEXT("server_ca_file", conf, worker.server_ca_file, NULL) },
+    { ROW_TEXT("tls_certificate_file", conf, s3.listener.certificate_file, NULL) },
+    { ROW_TEXT("tls_key_file", conf, s3.listener.key_file, NULL) },
+    { ROW_FLAG("access_log", conf, s3.listener.has_access_log, false) },
+};
+static const struct object region_object = OBJECT("s3_api of a worker", region_keys);
+
+void
+read_region_api(struct conf_reader *self, json_t *json, const struct json_path *where)
+{
+    const struct json_path at_url = { where, "server_url", 0 };
+    struct conf *conf = self->conf;
+    struct shown shown;
+    struct url url;
+
+    conf->s3.is_on = true;
+    set_defaults(&region_object, conf);
+    read_object(self, json, where, &region_object, conf);
+    resolve_address(self, &conf->s3, &(struct json_path){ where, "listen", 0 });
+    read_listener(self, &conf->s3.listener, where);
+    resolve_file(self, &conf->worker.server_ca_file,
+        &(struct json_path){ where, "server_ca_file", 0 });
+    if (!conf->worker.server_url)
+        complain(self, &at_url, "missing: the server's S3 API, such as 'https://s3.example.com'");
+    else if (!url_is_http(conf->worker.server_url) || !url_parse(conf->worker.server_url, &url) ||
+        url.login.length > 0 || url.rest[strspn(url.rest, "/")])
+        complain(self, &at_url, "%s is not a URL without a path, such as 'https://s3.example.com'",
+            show_text(url_public(conf->worker.server_url).text, &shown));
 }
 
 void

@@ -41,6 +41,8 @@ void read_cluster(struct conf_reader *, json_t *, const struct json_path *); /* 
 
 void read_server(struct conf_reader *, json_t *, const struct json_path *);
 void read_s3_api(struct conf_reader *, json_t *, const struct json_path *);
+void read_region_api(struct conf_reader *, json_t *, const struct json_path *); /* of a worker */
+void check_bucket_name(struct conf_reader *, const char *name, const struct json_path *);
 void read_listener(struct conf_reader *, struct conf_listener *, const struct json_path *section);
 
 /* Add the differences between two configurations to conf_changes; see conf/changes.h. */

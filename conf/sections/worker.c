@@ -10,6 +10,12 @@
 static const char *const level_words[] = { "debug", "info", "warn", "error", NULL };
 static const char *const format_words[] = { "text", "json", NULL };
 
+static void
+read_region(struct conf_reader *self, json_t *json, const struct json_path *where, void *)
+{
+    read_region_api(self, json, where);
+}
+
 static const struct key worker_keys[] = {
     { ROW_TEXT("server", conf, worker.server, NULL) },
     { ROW_TEXT("key", conf, worker.key, NULL) },
@@ -17,6 +23,7 @@ static const struct key worker_keys[] = {
     { ROW_NUMBER("bandwidth_mbit", conf, worker.bandwidth_mbit, 0, 0, 1000000, "Mbit/s") },
     { ROW_WORD("log_level", conf, log_level, level_words), .initial = 1 },
     { ROW_WORD("log_format", conf, log_json, format_words) },
+    { ROW_READ("s3_api", read_region) },
     { ROW_ALLOWED("backup", KEY_OBJECT) },
 };
 static const struct object worker = OBJECT("a worker's configuration", worker_keys);

@@ -24,10 +24,20 @@ budgets_init(struct budget *readers, struct budget *guests, size_t connections_m
         .waits_max = threads / 2,
         .max = { connections_max / 2, READERS_BYTES } };
     *guests = (struct budget){ .parent = readers,
+        .is_keyless = true,
         .jobs = jobs_new(threads / 2),
         .heavy_jobs = readers->heavy_jobs,
         .waits_max = threads, /* only uploads wait, on the threads of writers */
         .max = { connections_max / 4, READERS_BYTES / 2 } };
+}
+
+/* Each of these threads mostly waits for the far server. */
+void
+budget_init_for_strangers(struct budget *self, size_t connections_max)
+{
+    *self = (struct budget){ .is_keyless = true,
+        .jobs = jobs_new(MIN(connections_max / 4 + 1, 4 * THREADS_MAX)),
+        .max = { connections_max / 4, READERS_BYTES } };
 }
 
 bool

@@ -38,12 +38,19 @@ struct budget {
     struct jobs *heavy_jobs; /* for HEAVY routes; both budgets share this pool */
     size_t max[RESOURCES];
     atomic_size_t used[RESOURCES];
+    bool is_keyless; /* its clients never count as authenticated */
     size_t waits_max;
     atomic_size_t waits; /* gateway/server/wait.h; not counted in the parent or the gateway */
 };
 
 /* Set up both budgets of a gateway that can have so many connections. */
 void budgets_init(struct budget *readers, struct budget *guests, size_t connections_max);
+
+/*
+ * Set up the budget of a region's strangers (gateway/region/region.h). It is no part of the others,
+ * so that nobody without a key can take anything from a client whose key we know.
+ */
+void budget_init_for_strangers(struct budget *, size_t connections_max);
 
 /* Take the whole amount, or nothing. False: not enough is left. */
 bool budget_take(struct budget *, enum resource, size_t amount);

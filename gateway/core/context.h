@@ -23,7 +23,8 @@ struct gateway {
     struct tls tls;
     struct jobs *jobs;
     struct jobs *checks, *hashes; /* a few threads for requests before authentication */
-    struct budget readers, guests;
+    struct budget readers, guests, strangers;
+    struct board *board;           /* in a region: conf/gateway/board.h; else NULL */
     struct sessions *sessions;     /* gateway/server/sessions.h */
     char *uploads;                 /* directory for bodies that are too large for memory */
     struct monitor *monitor;       /* gateway/monitor/monitor.h; NULL for S3 */

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/names/url.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,6 +14,7 @@
 #include <seccomp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -54,6 +56,11 @@ static const char *const user_databases[] = { "/etc/passwd", "/etc/group", "/run
     "/run/nslcd", "/run/samba/winbindd", "/run/systemd/userdb", "/var/lib/sss/mc",
     "/var/lib/sss/pipes/nss", NULL };
 
+/* For the name and the certificate of a region's server. */
+static const char *const resolver_files[] = { "/etc/resolv.conf", "/etc/host.conf", "/etc/gai.conf",
+    "/run/systemd/resolve", "/run/nscd", "/etc/ssl/certs", "/etc/pki/tls/certs",
+    "/etc/pki/ca-trust", "/usr/share/ca-certificates", "/usr/local/share/ca-certificates", NULL };
+
 static long
 landlock_version(void)
 {
@@ -89,6 +96,24 @@ allow_path(const struct ruleset *self, const char *path, uint64_t rights)
     close(rule.parent_fd);
 }
 
+static void
+allow_port(const struct ruleset *self, uint64_t port)
+{
+    const uint64_t rule[] = { NET_CONNECT_TCP, port };
+
+    syscall(SYS_landlock_add_rule, self->fd, RULE_NET_PORT, rule, 0);
+}
+
+static void
+allow_server_url(const struct ruleset *self, const struct sandbox *sandbox)
+{
+    for (const char *const *path = resolver_files; *path; path++)
+        allow_path(self, *path, TO_READ | FS_RESOLVE_UNIX);
+    if (sandbox->server_ca_file)
+        allow_path(self, sandbox->server_ca_file, TO_READ);
+    allow_port(self, url_port(sandbox->server_url));
+}
+
 /*
  * Allow connections to the server.  The next server makes a new socket file, so the rule names the
  * directory.
@@ -98,13 +123,10 @@ allow_server(const struct ruleset *self, const struct sandbox *sandbox)
 {
     char *address = memory_print("%s", strstr(sandbox->endpoint, "://") + strlen("://"));
 
-    if (uses_tcp(sandbox)) {
-        const uint64_t rule[] = { NET_CONNECT_TCP, strtoul(strrchr(address, ':') + 1, NULL, 10) };
-
-        syscall(SYS_landlock_add_rule, self->fd, RULE_NET_PORT, rule, 0);
-    } else if (*address != '@') {
+    if (uses_tcp(sandbox))
+        allow_port(self, strtoul(strrchr(address, ':') + 1, NULL, 10));
+    else if (*address != '@')
         allow_path(self, dirname(address), FS_RESOLVE_UNIX);
-    }
     free(address);
 }
 
@@ -128,7 +150,10 @@ restrict_files(const struct sandbox *self)
         allow_path(&rules, self->readable, TO_BROWSE);
     if (self->marks)
         allow_path(&rules, self->marks, TO_BROWSE);
-    allow_path(&rules, self->writable, TO_WRITE);
+    if (self->writable)
+        allow_path(&rules, self->writable, TO_WRITE);
+    if (self->server_url)
+        allow_server_url(&rules, self);
     allow_server(&rules, self);
     error = syscall(SYS_landlock_restrict_self, rules.fd, 0) == 0 ? 0 : errno;
     close(rules.fd);
@@ -209,6 +234,17 @@ allow_opening(scmp_filter_ctx filter)
         seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(openat2), 0);
 }
 
+/* Allow what libcurl needs to look a name up, in a thread of its own. */
+static void
+allow_resolver(scmp_filter_ctx filter)
+{
+    allow_if(filter, SCMP_SYS(socketpair), SCMP_A0(SCMP_CMP_EQ, AF_UNIX, 0));
+    allow_if(filter, SCMP_SYS(sendmmsg), SCMP_A3(SCMP_CMP_MASKED_EQ, MSG_FASTOPEN, 0));
+    allow_if(filter, SCMP_SYS(ioctl), SCMP_A1(SCMP_CMP_EQ, FIONREAD, 0));
+    allow_socket(filter, AF_INET, SOCK_DGRAM, 0);
+    allow_socket(filter, AF_INET6, SOCK_DGRAM, 0);
+}
+
 /*
  * Load the seccomp filter.  Return 0 or an errno.  After ENOSYS, a library tries an older call:
  * clone() for clone3().
@@ -235,7 +271,9 @@ restrict_calls(const struct sandbox *self)
     allow_socket(filter, AF_UNIX, SOCK_STREAM, 0);
     if (self->looks_up_users)
         allow_socket(filter, AF_NETLINK, SOCK_DGRAM, NETLINK_SOCK_DIAG);
-    if (uses_tcp(self)) {
+    if (self->server_url)
+        allow_resolver(filter);
+    if (uses_tcp(self) || self->server_url) {
         allow_socket(filter, AF_INET, SOCK_STREAM, IPPROTO_TCP);
         allow_socket(filter, AF_INET6, SOCK_STREAM, IPPROTO_TCP);
     }

@@ -16,9 +16,11 @@
 struct sandbox {
     const char *endpoint; /* of the server: "ipc://PATH" or "tcp://HOST:PORT" */
     const char *readable; /* a directory, or NULL */
-    const char *writable; /* a directory */
+    const char *writable; /* likewise */
     bool looks_up_users;  /* the owners of connections, and their groups */
     const char *marks;    /* another directory to read, or NULL */
+    /* In a region: the S3 port that it passes requests on to, and a file with its CA; or NULL. */
+    const char *server_url, *server_ca_file;
 };
 
 /* Confine this process.  False: Landlock or seccomp is missing. */

@@ -33,7 +33,8 @@ struct file {
 
 struct download {
     struct reader reader;
-    int fd; /* or -1 */
+    int fd;          /* or -1 */
+    bool is_resumed; /* by the protocol */
     char uri[];
 };
 
@@ -46,12 +47,21 @@ download_more(struct request *request, void *context, char *into, size_t capacit
 {
     struct download *self = context;
     struct reader *reader = &self->reader;
+    const struct protocol *protocol = request->exchange->protocol;
+
+    if (self->is_resumed)
+        return request->knarr ? protocol->resume(request, reader->length, into, capacity) : -1;
     ssize_t got = reader_more_direct(reader, request, self->fd, into, capacity);
 
     if (got >= 0 || !request->knarr)
         return got;
     reader->knarr = request->knarr;
     got = reader_more(reader, into, capacity);
+    if (got < 0 && protocol->resume) {
+        knarr_result_clear(&reader->result);
+        self->is_resumed = true;
+        return download_more(request, context, into, capacity);
+    }
     if (got < 0)
         answer_failure(request, &reader->result, reader->uri);
     return got;

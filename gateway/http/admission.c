@@ -81,7 +81,7 @@ http_client_admit(struct http_client *self, struct budget *budget)
 {
     if (budget != self->budget && !enter_budget(self, budget))
         return false;
-    self->has_authenticated |= budget != &self->admission->gateway->guests;
+    self->has_authenticated |= !budget || !budget->is_keyless;
     if (self->state != HTTP_CLOSING)
         self->state = HTTP_ADMITTED;
     return true;

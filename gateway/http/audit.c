@@ -42,8 +42,10 @@ key_state_of(const struct request *request)
         return UNKNOWN_KEY;
     if (!has_key(request))
         return NO_KEY;
-    return request->identity.role != ROLE_ANYONE || request->exchange->access_key ? RIGHT_KEY
-                                                                                  : WRONG_KEY;
+    const bool is_admitted =
+        request->identity.role != ROLE_ANYONE && !request->exchange->is_stranger;
+
+    return is_admitted || request->exchange->access_key ? RIGHT_KEY : WRONG_KEY;
 }
 
 static void

@@ -14,7 +14,7 @@ struct loop;
 /* Start a loop.  NULL: errno has the reason.  The thread ends with the process. */
 struct loop *loop_start(struct gateway *, int listener, unsigned connections_max);
 
-/* From now on, answer the pings on this socket: see actors/server/watchdog.h. */
+/* From now on, answer the pings on this socket: see actors/gateways/watchdog.h. */
 void loops_answer_pings(struct gateway *, int socket);
 
 /* Return the loop of the calling HTTP thread. */

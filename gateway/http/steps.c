@@ -143,7 +143,7 @@ exchange_end(void *gateway, struct MHD_Connection *connection, void **exchange,
     if (self->has_begun)
         audit_request(self);
     http_client_end_request(self->client);
-    if (self->has_begun)
+    if (self->has_begun && self->protocol->count_end)
         self->protocol->count_end(&self->request);
     if (self->status == 0) /* a stream that was never sent would keep the exchange forever */
         answer_forget(&self->request);
@@ -491,8 +491,17 @@ is_overdue(struct exchange *self)
 {
     if (self->buffered == 0)
         self->buffered_ms = clock_ms();
-    return self->buffered > 0 && self->request.relay &&
+    return self->buffered > 0 && (self->request.relay || self->is_passed_on) &&
         clock_ms() - self->buffered_ms > BUFFERED_MS_MAX;
+}
+
+/* A stranger whom the server has refused gets no more time for the body than it would get there. */
+static bool
+may_discard_more(struct exchange *self)
+{
+    if (self->refused_ms == 0)
+        self->refused_ms = clock_ms();
+    return !self->is_stranger || clock_ms() - self->refused_ms < LOGIN_TIMEOUT_MS;
 }
 
 /* Give the buffer of a large body its final size, so that no growth copies the bytes. */
@@ -533,7 +542,7 @@ take_bytes(struct exchange *self, const char *bytes, size_t *length)
     /* The upload has failed, or is useless.  Before authentication, only a form has a body. */
     if (self->is_answered || !(self->route->flags & (JSON_BODY | FILE_BODY | XML_BODY))) {
         *length = 0;
-        return MHD_YES;
+        return may_discard_more(self) ? MHD_YES : MHD_NO;
     }
     make_room(&self->request.upload, taken, max);
     bytes_add(buffer, (struct view){ bytes, taken });

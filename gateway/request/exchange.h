@@ -48,11 +48,14 @@ struct exchange {
     size_t held;          /* bytes of request_hold() */
     size_t buffered;      /* bytes that count in the gateway's sum */
     uint64_t buffered_ms; /* arrival of the first of these bytes */
+    uint64_t refused_ms;  /* since then the body is discarded; or 0 */
     bool drains;          /* after a refusal, read the body to its end before the answer */
     bool is_challenged;   /* the refusal asks for a password, so the client will try again */
     bool needs_hash;      /* the next lookup checks a password hash */
     bool has_key_in_body; /* the protocol must look at the start of the body */
     bool is_guest;        /* admitted by a link or a form, or as a public reader */
+    bool is_stranger;     /* in a region: only the server can check the key */
+    bool is_passed_on;    /* in a region: the body goes to the server's S3 port */
     bool is_read_only;    /* the credential allows no change */
     bool has_begun;       /* the headers are checked */
     bool is_answered;     /* by the handler */

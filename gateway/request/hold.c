@@ -13,6 +13,8 @@ exchange_budget(const struct exchange *self)
 {
     struct gateway *gateway = self->request.gateway;
 
+    if (self->is_stranger)
+        return &gateway->strangers;
     if (!self->is_read_only)
         return NULL;
     return self->is_guest ? &gateway->guests : &gateway->readers;

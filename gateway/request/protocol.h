@@ -3,7 +3,7 @@
 
 /*
  * protocol - the steps of a request that differ between OpenViking's API and S3. Each of the two
- * fills in this table, and gateway/http/steps.c calls it:
+ * fills in this table, as does a region, and gateway/http/steps.c calls it:
  *
  *     parse ─▶ admit ─▶ take* ─▶ the route's handler ─▶ finish ─▶ end
  *               ▲ └─ lookup
@@ -29,13 +29,15 @@ struct protocol {
     void (*lookup)(struct request *);
     /* Take a full buffer of the body, or answer.  The remaining bytes go to the file. */
     void (*take)(struct request *);
+    /* Continue a download that has failed with `left` bytes to go, like `more` of a stream; or NULL. */
+    ssize_t (*resume)(struct request *, uint64_t left, char *into, size_t capacity);
     /* Answer with an error in the protocol's form.  NULL: OpenViking's JSON. */
     void (*fail)(struct request *, enum cause, const char *message);
     /* Add the headers of every answer. */
     void (*finish)(struct request *);
     /* Free request->state, after the last job. */
     void (*end)(struct request *);
-    /* Count a request for the metrics: after `admit` (may be NULL), and when it has ended. */
+    /* Count a request for the metrics: after `admit`, and when it has ended. May be NULL. */
     void (*count_begin)(struct request *);
     void (*count_end)(struct request *);
 };

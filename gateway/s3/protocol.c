@@ -113,12 +113,16 @@ verify_key(struct call *self)
     char derived[KEY_SECRET_DIGITS + 1];
     bool is_valid;
 
+    if (listed && self->request->gateway->board) { /* a region has no parents */
+        secret = listed->secret;
+    } else if (listed && secret) {
+        listed_key_secret(listed, secret, derived);
+        secret = derived;
+    }
     if (!secret)
         return refuse(&self->refusal, S3_UNKNOWN_ACCESS_KEY,
             "The access key is unknown, revoked or expired, or the server cannot read its secret.");
-    if (listed)
-        listed_key_secret(listed, secret, derived);
-    is_valid = signature_verify(&self->signature, &self->head, listed ? derived : secret,
+    is_valid = signature_verify(&self->signature, &self->head, secret,
         (int64_t) (self->began_ns / 1000000000), &self->refusal);
     if (is_valid || self->signature.has_changed_header) /* or fail2ban would ban a right key */
         self->request->exchange->access_key = key->access_key;
@@ -154,7 +158,8 @@ split_address(struct call *self)
     const bool is_in_host = self->head.host_bucket.length > 0;
 
     self->key = is_in_host ? path : path + name.length + (path[name.length] == '/');
-    return is_in_host ? self->head.host_bucket : name;
+    self->address = is_in_host ? self->head.host_bucket : name;
+    return self->address;
 }
 
 /* ---- the operation --------------------------------------------------------------------------- */
@@ -240,12 +245,31 @@ take(struct request *request)
     }
 }
 
+static bool
+ignore_change(void *, const struct knarr_change *)
+{
+    return true;
+}
+
+/* Tell a region how far its rows must be before they are as new as this listing. */
+static void
+reply_cursor(struct call *self)
+{
+    struct knarr_cursor cursor = { .text = "now" };
+    struct knarr_result result;
+
+    if (knarr_changes(self->knarr, self->bucket.uri, &cursor, 0, ignore_change, NULL, &result) ==
+        KNARR_DONE)
+        reply_header(self, CURSOR_HEADER, view_of(cursor.text));
+    knarr_result_clear(&result);
+}
+
 /*
  * Check the end of the body, and run the operation.  With IS_QUICK, the first call has no session
  * and may give no answer.
  */
-static void
-handle(struct request *request)
+void
+s3_handle(struct request *request)
 {
     struct call *self = request->state;
 
@@ -261,7 +285,12 @@ handle(struct request *request)
     }
     reply_clear(&self->reply);
     self->knarr = request->knarr;
-    if (service_run(self) || self->refusal.error)
+    const bool is_done = service_run(self);
+
+    if (is_done && self->operation->level == BUCKET && self->operation->flags & IN_REGIONS &&
+        call_header(self, REGION_HEADER))
+        reply_cursor(self);
+    if (is_done || self->refusal.error)
         call_answer(self);
 }
 
@@ -396,9 +425,10 @@ admit_form(struct call *self)
 static bool
 route_call(struct call *self)
 {
-    static const struct route with_session = { .handle = handle, .flags = FILE_BODY };
-    static const struct route quick = { .handle = handle, .flags = FILE_BODY | QUICK };
-    static const struct route own_session = { .handle = handle, .flags = FILE_BODY | NO_SESSION };
+    static const struct route with_session = { .handle = s3_handle, .flags = FILE_BODY };
+    static const struct route quick = { .handle = s3_handle, .flags = FILE_BODY | QUICK };
+    static const struct route own_session = { .handle = s3_handle,
+        .flags = FILE_BODY | NO_SESSION };
     struct exchange *exchange = self->request->exchange;
     const struct view bucket = split_address(self);
     int flags;

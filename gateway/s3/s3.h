@@ -21,6 +21,9 @@
 
 extern const struct protocol s3_protocol;
 
+/* Run the operation of an admitted request, and answer. Without a session, it may give no answer. */
+void s3_handle(struct request *);
+
 /* Set gateway->s3.  Starts no thread: the caller adds the job `sweeper`. */
 void s3_start(struct gateway *);
 

@@ -9,6 +9,7 @@
 #include "base/names/uri.h"
 #include "base/sums/packed.h"
 #include "base/system/nofollow.h"
+#include "conf/gateway/board.h"
 #include "conf/gateway/excerpt.h"
 #include "gateway/core/context.h"
 #include "gateway/server/private.h"
@@ -82,6 +83,21 @@ find_path(const struct request *request, const char *uri, char path[PATH_BYTES_M
         !private_may_cover(request->gateway->conf, path);
 }
 
+/* In a region, only a permit shows that a file is not older than its row. */
+static uint64_t
+read_permit(const struct request *request, const char *path)
+{
+    return request->gateway->board ? board_read_permit(request->gateway->board, path) : UINT64_MAX;
+}
+
+static bool
+is_permitted(const struct request *request, uint64_t permit, const char *path,
+    const struct stat *stat)
+{
+    return !request->gateway->board ||
+        permit == board_permit_for(path, (uint64_t) stat->st_size, mtime_of(&stat->st_mtim));
+}
+
 static bool
 is_same(const struct stat *then, const struct stat *now)
 {
@@ -111,13 +127,18 @@ direct_open(struct request *request, const char *uri, struct stat *stat)
 
     if (!find_path(request, uri, path) || !direct_is_trusted(request->gateway->conf))
         return -1;
+    const uint64_t permit = read_permit(request, path);
+
+    if (permit == 0)
+        return -1;
     /* A new access time would cost a write of the inode.  Only the file's owner may prevent that. */
     fd = open_path(request, path, TO_READ | O_NOATIME);
     if (fd < 0 && errno == EPERM)
         fd = open_path(request, path, TO_READ);
     if (fd < 0)
         return -1;
-    if (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) || !is_size_final(fd, stat) ||
+    if (disk->stat(fd, stat) != 0 || !S_ISREG(stat->st_mode) ||
+        !is_permitted(request, permit, path, stat) || !is_size_final(fd, stat) ||
         !sums_load(&request->direct.sums, fd, stat) || !sums_are_complete(&request->direct.sums)) {
         disk->close(fd);
         return -1;
@@ -163,6 +184,7 @@ direct_is_unchanged(const struct request *request, const char *uri, const struct
     struct stat now;
 
     return find_path(request, uri, path) &&
+        is_permitted(request, read_permit(request, path), path, then) &&
         disk->statat(request->gateway->root, path + 1, &now) == 0 && is_same(then, &now) &&
         memcmp(&then->st_ctim, &now.st_ctim, sizeof now.st_ctim) == 0;
 }

@@ -10,6 +10,9 @@
  * only the server knows whether this node still leads. If backups serve reads, the server chooses
  * the source. And only the server decides who may read a private folder.
  *
+ * In a region, the worker's place stands for the primary, and each file needs a permit
+ * (conf/gateway/board.h).
+ *
  * A request "without a session" has no connection to the server, because it runs in an HTTP thread,
  * which must not block. "Cached" means in the kernel's cache.
  */

@@ -1,6 +1,7 @@
 #include "gateway/users/credential.h"
 
 #include "base/clock.h"
+#include "conf/gateway/board.h"
 #include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/sessions.h"
@@ -15,6 +16,19 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* for `list` */
 static json_t *list;
 static uint64_t version; /* of the file; 0: no file */
 static _Atomic uint64_t trusted_until_ms;
+static _Atomic uint64_t announced; /* `keys` on a region's board, before the copy was fetched */
+
+static bool
+was_trusted_at(const struct gateway *gateway, uint64_t at_ms)
+{
+    return gateway->board ? announced == gateway->board->keys : at_ms < trusted_until_ms;
+}
+
+bool
+credential_list_is_current(const struct gateway *gateway)
+{
+    return was_trusted_at(gateway, clock_ms());
+}
 
 static json_t *
 copy_entry(const char *name)
@@ -82,24 +96,29 @@ fetch_list(struct sessions *sessions, struct report *report)
  * for a failure share that failure.
  */
 static enum outcome
-renew_lease(struct sessions *sessions, struct report *report)
+renew_lease(const struct gateway *gateway, struct report *report)
 {
     static struct report failure;
     static uint64_t failed_ms;
     const uint64_t needed_ms = clock_ms();
 
     pthread_mutex_lock(&fetch_mutex);
-    if (needed_ms >= trusted_until_ms && needed_ms >= failed_ms) {
-        const uint64_t asked_ms = clock_ms();
+    bool is_trusted = was_trusted_at(gateway, needed_ms);
 
-        if (fetch_list(sessions, &failure) == DONE)
+    if (!is_trusted && needed_ms >= failed_ms) {
+        const uint64_t asked_ms = clock_ms(), keys = gateway->board ? gateway->board->keys : 0;
+
+        is_trusted = fetch_list(gateway->sessions, &failure) == DONE;
+        if (is_trusted) {
             trusted_until_ms = asked_ms + KEY_LIST_LEASE_MS;
-        else
+            announced = keys;
+        } else {
             failed_ms = clock_ms();
+        }
     }
     *report = failure;
     pthread_mutex_unlock(&fetch_mutex);
-    return needed_ms < trusted_until_ms ? DONE : RETRY;
+    return is_trusted ? DONE : RETRY;
 }
 
 /* ---- credentials --------------------------------------------------------------------------- */
@@ -161,7 +180,7 @@ bool
 credential_is_current(const struct request *request)
 {
     return !request->credential.name ||
-        (clock_ms() < trusted_until_ms && matches_list(&request->credential));
+        (credential_list_is_current(request->gateway) && matches_list(&request->credential));
 }
 
 enum outcome
@@ -169,7 +188,7 @@ credential_check(const struct request *request, struct report *report)
 {
     const struct credential *self = &request->credential;
 
-    if ((self->name || self->wants_list) && renew_lease(request->gateway->sessions, report) != DONE)
+    if ((self->name || self->wants_list) && renew_lease(request->gateway, report) != DONE)
         return RETRY;
     if (self->name && !matches_list(self))
         return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,

@@ -10,6 +10,8 @@
  * step checks the credential against a copy within its lease: a piece of the body, the handler, a
  * piece of the answer.  So an open request does not outlive its key.  The keys of ov.conf are in no
  * list, and need no such check.
+ *
+ * In a region, the copy is trusted until the board (conf/gateway/board.h) announces another list.
  */
 
 #include "gateway/request/request.h"
@@ -28,6 +30,7 @@ bool credential_take_for_user(struct request *, const char *account, const char 
 bool credential_asks_for_list(struct request *);
 void credential_drop(struct credential *);
 
+bool credential_list_is_current(const struct gateway *);
 /*
  * Return true if the credential is valid within the present lease.  Never blocks.  False: a job
  * must call credential_check().

@@ -10,10 +10,12 @@
 #include "actors/encryption/form.h"
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/polls.h"
+#include "actors/journal/feed/regions.h"
 #include "actors/policy/rules.h"
 #include "backends/place/marker.h"
 #include "base/clock.h"
 #include "base/memory.h"
+#include "conf/changes.h"
 #include "conf/policy.h"
 
 #include <assert.h>
@@ -101,6 +103,7 @@ feed_assign(struct journal *self, unsigned b)
     feed->assignment = ((self->epoch << 16) + ++self->feeds->assignments) << SESSION_BITS | 1;
     feed->received_ms = journal_listening_ms(self);
     feed->awaits_report = backup->receives;
+    feed->region.follows = (struct subscription){};
     form_make_guard(&form, &guard);
     pack_names(self, &names);
     feed_post(self, b,
@@ -176,6 +179,7 @@ void
 feeds_open(struct journal *self)
 {
     self->feeds = memory_new(sizeof *self->feeds);
+    self->feeds->opened_s = clock_wall_ns() / 1000000000;
 }
 
 void
@@ -209,6 +213,9 @@ feeds_renumber(struct journal *self, const struct conf *next, const unsigned old
     for (unsigned b = 0; b < self->backup_count; b++) {
         if (conf_index_of(next, self->conf->backups[b].serial) < next->backup_count)
             continue;
+        if (!conf_find_backup(next, self->conf->backups[b].name))
+            region_dismiss(self, b);
+        self->feeds->at[b].region.follows = (struct subscription){};
         if (backup_has_worker(&self->conf->backups[b]))
             feed_post(self, b, (struct message){ .tag = ASSIGN }, NULL);
         pins_end(self, b);

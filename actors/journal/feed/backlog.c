@@ -7,6 +7,7 @@
 
 #include "actors/journal/feed/feed_internal.h"
 
+#include "actors/journal/feed/regions.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
@@ -284,6 +285,7 @@ feed_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->probe_ms =
         feed->down.text[0] && feed->probe_ms > clock_ms() ? feed->probe_ms - clock_ms() : 0;
     lag->address = view_of(feed->address);
+    region_add_counts(self, b, lag);
     lag->keep_days = feed->versions.keep_days;
     lag->set_keep_days = feed->versions.set_keep_days;
     lag->keep_months = feed->versions.keep_months;

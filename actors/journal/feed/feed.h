@@ -27,6 +27,7 @@
  *     placeholders.c  rows whose content only a folder and the backups have
  *     waits.h      clients that wait until a path is not pending
  *     polls.h      clients that follow the catalog themselves: the change feed
+ *     regions.h    workers that answer reads, and so follow the catalog, too
  *     leader.h     the standbys of a cluster, which are backups with further duties
  *
  * The journal remembers only the last report. The journal repeats no row by itself, and has no

@@ -18,11 +18,9 @@
 #define DAY_BEGAN_S POLL_NUMBERS "day_began"       /* at the first poll after the last day's end */
 #define DAY_POSITION POLL_NUMBERS "day"            /* the end of the catalog at that time */
 #define EARLIER_DAY_POSITION POLL_NUMBERS "before" /* the same for the day before */
-#define CURSOR_FORMAT(x) "%" x "-%" x "-%" x "-%" x "-%" x "-%" x
 
 enum {
     DAY_S = 86400,
-    CURSOR_BYTES = 112,
     PAGE_ENTRIES = 1000,
     PAGE_BYTES = 256 << 10,
     VISITS_MAX = 10000, /* rows for one page, wanted or not */
@@ -30,14 +28,6 @@ enum {
     WAIT_MS_MAX = 3600000,
     HASH_WAIT_MS = 1000, /* beyond `wait_ms`, or a client would spin until the hash is there */
     STABLE_CHECK_MS = 1000,
-};
-
-struct cursor {
-    uint64_t lineage;
-    uint64_t run, seq; /* the server's run and its newest change, when it wrote this cursor */
-    uint64_t term;     /* in a cluster, if that change is of the present term; else 0 */
-    uint64_t since; /* the end of the catalog when the client began; it needs no older tombstone */
-    uint64_t position; /* the client has the rows up to here */
 };
 
 /* A client may have been denied changes of a private copy that she can read now. */
@@ -64,25 +54,6 @@ struct poll {
 
 /* ---- cursors ------------------------------------------------------------------------------- */
 
-static const char *
-cursor_print(const struct cursor *c, char text[CURSOR_BYTES])
-{
-    snprintf(text, CURSOR_BYTES, CURSOR_FORMAT(PRIx64), c->lineage, c->run, c->seq, c->term,
-        c->since, c->position);
-    return text;
-}
-
-static bool
-cursor_parse(struct cursor *c, struct view given)
-{
-    char text[CURSOR_BYTES];
-
-    snprintf(text, sizeof text, "%.*s", VIEW(given));
-    return sscanf(text, CURSOR_FORMAT(SCNx64), &c->lineage, &c->run, &c->seq, &c->term, &c->since,
-               &c->position) == 6 &&
-        view_is(given, cursor_print(c, text));
-}
-
 /*
  * Date the cursor with the newest change of the whole catalog. The newest change in the page would
  * not do:
@@ -93,7 +64,7 @@ cursor_parse(struct cursor *c, struct view given)
  *
  * Test: a_cursor_expires_if_the_disk_is_set_back_behind_it, in changes_story.py.
  */
-static void
+void
 cursor_date(struct journal *self, struct cursor *c)
 {
     const struct server_run *run = self->marker ? marker_last_run(self->marker) : NULL;
@@ -124,7 +95,7 @@ is_of_our_past(struct journal *self, const struct cursor *c)
     return run && (run == marker_last_run(self->marker) || c->seq <= run[1].since);
 }
 
-static enum outcome
+enum outcome
 cursor_check(struct journal *self, const struct cursor *c, struct report *report)
 {
     const char *reason = NULL;
@@ -141,7 +112,7 @@ cursor_check(struct journal *self, const struct cursor *c, struct report *report
         reason);
 }
 
-static enum outcome
+enum outcome
 cursor_read(struct journal *self, struct cursor *c, struct view text, struct report *report)
 {
     const uint64_t head = catalog_head(self->catalog);
@@ -175,8 +146,8 @@ day_age_s(struct journal *self)
  * Begin a new day if the last one is over. The answer waits for the commit, because otherwise a
  * crash would make us forget that anybody follows, and the next start would drop the tombstones.
  */
-static void
-note_follower(struct journal *self)
+void
+polls_note_follower(struct journal *self)
 {
     struct catalog *catalog = self->catalog;
 
@@ -198,8 +169,8 @@ polls_horizon(struct journal *self)
 /* ---- a page -------------------------------------------------------------------------------- */
 
 /* Read a row as clients see it: a file that a recovery has lost counts as removed. */
-static struct catalog_row
-shown_row(struct journal *self, const char *path)
+struct catalog_row
+polls_shown_row(struct journal *self, const char *path)
 {
     struct catalog_row row;
 
@@ -255,7 +226,7 @@ add_object(struct poll *poll, struct catalog_row row)
     struct bytes key = { NULL, 0, 0 };
 
     if (!is_new_directory(poll, &row) && object_add_key(&key, view_of(row.path))) {
-        const struct catalog_row other = shown_row(poll->journal, other_path);
+        const struct catalog_row other = polls_shown_row(poll->journal, other_path);
         const bool is_shadowed = strlen(other_path) < strlen(row.path);
 
         if (row_is_file(&other) && (is_shadowed || !row_is_file(&row)))
@@ -283,7 +254,7 @@ is_listed(const struct poll *poll, struct view path)
 static bool
 add_change(struct poll *poll, const struct catalog_row *brief)
 {
-    const struct catalog_row row = shown_row(poll->journal, brief->path);
+    const struct catalog_row row = polls_shown_row(poll->journal, brief->path);
     const struct view path = view_of(row.path);
 
     if (inspection_will_hash(poll->journal, &row)) /* the hash may give it no new position */
@@ -377,7 +348,7 @@ send_page(struct journal *self, struct poll *poll)
 static enum outcome
 check_top(struct journal *self, const char *top, struct report *report)
 {
-    const struct catalog_row row = shown_row(self, top);
+    const struct catalog_row row = polls_shown_row(self, top);
     char uri[URI_BYTES_MAX + 1];
 
     if (path_is_in_buckets(view_of(top)) && !path_is_in_buckets(path_parent(view_of(top))))
@@ -409,7 +380,7 @@ on_poll(void *arg, struct envelope *envelope)
         cursor_read(self, &poll->cursor, m->cursor, &report) != DONE)
         refuse(self, poll, REFUSED, &report);
     else
-        note_follower(self);
+        polls_note_follower(self);
 }
 
 void

@@ -22,6 +22,7 @@
  */
 
 #include "actors/journal/core/context.h"
+#include "transport/cursor.h"
 
 #define POLL_NUMBERS "polls/" /* begins our numbers in the catalog, which the standbys also get */
 
@@ -31,5 +32,14 @@ uint64_t polls_answer(struct journal *);                 /* returns the next due
 /* Return the position after which clients may still need the tombstones; or UINT64_MAX. */
 uint64_t polls_horizon(struct journal *);
 void polls_free(struct journal *);
+
+/* ---- also for regions (regions.h) ---- */
+
+/* Read a client's text; "" begins with all rows. */
+enum outcome cursor_read(struct journal *, struct cursor *, struct view text, struct report *);
+enum outcome cursor_check(struct journal *, const struct cursor *, struct report *); /* expired? */
+void cursor_date(struct journal *, struct cursor *); /* before it goes to the client */
+void polls_note_follower(struct journal *);          /* keep the tombstones for another day */
+struct catalog_row polls_shown_row(struct journal *, const char *path);
 
 #endif

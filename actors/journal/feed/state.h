@@ -10,6 +10,7 @@
 #include "actors/backup/backup.h"
 #include "actors/journal/core/context.h"
 #include "base/names/uri.h"
+#include "transport/cursor.h"
 
 enum { SUSPECTS_MAX = 1024 }; /* further findings wait */
 
@@ -104,6 +105,25 @@ struct version_usage {
     } largest[LARGEST_PATHS];
 };
 
+/* What a region has asked for in the present assignment; see regions.h. */
+struct subscription {
+    uint64_t ticket; /* 0: nothing */
+    struct cursor cursor;
+    bool is_first, has_question; /* for the next NEW_ROWS */
+    uint64_t question, seq, sent_bytes, received_bytes;
+    /* The last GRANT: `read_ns` of its configuration, and the end of the catalog before it. */
+    uint64_t grant_ns, grant_position;
+    uint64_t grant_until_ms; /* 0: the keys have changed since */
+    uint64_t request;        /* to the reader, for the list of keys; or 0 */
+};
+
+struct region_feed {
+    struct subscription follows;
+    uint64_t answered_s, noted_s; /* of the last answer in this run; as the catalog has it */
+    uint64_t obeyed_seq, local_reads, passed_reads; /* as in the last QUESTION */
+    struct report trouble;                          /* likewise */
+};
+
 struct feed {
     uint64_t assignment; /* the first session of the last ASSIGN */
     struct feed_session session;
@@ -125,6 +145,7 @@ struct feed {
     uint64_t limits[LIMIT_NUMBERS], rate; /* limits.c; the rate of the last TUNE */
     uint64_t record_ns;                   /* `made_ns` of its record of the folders */
     struct backlog backlog;
+    struct region_feed region;
     struct {
         uint64_t changes, applied, bytes, superseded, excluded, failures, older;
     } counts;

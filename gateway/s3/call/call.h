@@ -27,8 +27,18 @@ enum {               /* flags of an operation */
     COPIES = 4,      /* fits only with the header x-amz-copy-source */
     JOINS = 8,       /* x-amz-checksum-... describes the object, not the body */
     TAKES_LONG = 16, /* the client gets blanks until the XML is ready, against timeouts */
-    IS_QUICK = 32    /* the HTTP thread tries first, without asking the server */
+    IS_QUICK = 32,   /* the HTTP thread tries first, without asking the server */
+    IN_REGIONS = 64, /* a region may answer by itself (gateway/region/region.h) */
+    ONLY_PARTS = 128 /* with WRITES: no object changes yet */
 };
+
+/*
+ * A region adds this header to what it passes on. The answer to a read then tells which state it
+ * shows: an object by its object_stamp(), and a bucket by a cursor (transport/cursor.h).
+ */
+#define REGION_HEADER "x-knarr-region"
+#define STAMP_HEADER "x-knarr-stamp"
+#define CURSOR_HEADER "x-knarr-cursor"
 
 /* For a change that the client has not asked for. */
 extern const struct knarr_write_options without_waiting;
@@ -62,6 +72,7 @@ struct call {
     struct payload payload;
     const struct conf_s3_key *access; /* the verified key */
     struct bucket_root bucket;        /* .name is NULL at the level SERVICE */
+    struct view address;              /* the bucket's name as requested, unchecked; or NULL */
     const char *key;                  /* "" above the level OBJECT */
     struct upload *body;
     struct object_source *source;       /* of PutObject, on the heap */
@@ -81,6 +92,12 @@ struct call {
     bool is_checked, is_received;
     bool is_probe;   /* a health check, and no S3 request */
     bool is_waiting; /* after wait_begin() */
+    uint64_t stamp;  /* of the object that was read; or 0 */
+
+    /* In a region. */
+    struct passage *passage;     /* gateway/region/passage.h; or NULL */
+    bool is_local, is_passed_on; /* who has answered */
+    uint64_t stale_ms;           /* of our rows, during an outage; else 0 */
 };
 
 struct operation {

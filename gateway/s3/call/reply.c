@@ -55,6 +55,8 @@ add_receipt(struct call *self)
 {
     struct reply *reply = &self->reply;
 
+    if (self->stamp != 0 && call_header(self, REGION_HEADER))
+        reply_number(self, STAMP_HEADER, self->stamp);
     if (reply->seq > 0)
         reply_number(self, "x-knarr-seq", reply->seq);
     if (reply->copies.length > 0 && !call_is_guest(self))

@@ -120,6 +120,12 @@ object_from_entry(struct object *self, const struct knarr_entry *entry)
 }
 
 void
+object_note_shown(struct call *call, const struct object *self)
+{
+    call->stamp = object_stamp(self->size, self->mtime_ns, view_of(self->attributes));
+}
+
+void
 object_fini(struct object *self)
 {
     free(self->uri);

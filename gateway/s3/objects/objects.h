@@ -30,6 +30,8 @@ struct object {
 
 /* Fill the object from an entry, without the URI. */
 void object_from_entry(struct object *, const struct knarr_entry *);
+/* Record for a region which state of the object the call shows. */
+void object_note_shown(struct call *, const struct object *);
 void object_fini(struct object *);
 
 /*

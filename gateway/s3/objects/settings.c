@@ -7,7 +7,7 @@
 #include "gateway/server/sessions.h"
 #include "gateway/wire/text.h"
 
-#define SETTINGS_URI URI_S3 "settings/%.*s"
+#define SETTINGS_URI URI_S3 SETTINGS_BUCKET "/%.*s"
 
 enum { FILE_BYTES_MAX = 8 * SETTING_BYTES_MAX };
 

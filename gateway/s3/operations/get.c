@@ -149,6 +149,7 @@ describe(struct call *call, const struct object *object)
 
     if (!may_read(call, object))
         return false;
+    object_note_shown(call, object);
     call->reply.status = object_read_status(call, "if-", object);
     if (call->reply.status == 412)
         return refuse(&call->refusal, S3_PRECONDITION_FAILED,
@@ -219,7 +220,7 @@ try_get(struct call *call, struct object *object)
         bytes_add(&reply->body,
             (struct view){ content + reply->part.offset, (size_t) reply->part.length });
     if (content || reply->fd >= 0)
-        reply_header(call, "x-knarr-source", view_of("primary"));
+        reply_header(call, "x-knarr-source", view_of(call->service->gateway->conf->primary.name));
     else if (is_get(call) && !read_first(call, object))
         return false;
     if (reply->body.length < reply->part.length) {

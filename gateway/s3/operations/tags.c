@@ -36,6 +36,8 @@ get_tags(struct call *call)
     const struct view text = attributes_get(object.attributes, TAGS_ATTRIBUTE);
     json_t *all = json_loadb(text.at, text.length, 0, NULL);
 
+    if (exists)
+        object_note_shown(call, &object);
     document_begin(document, "Tagging");
     document_open(document, "TagSet");
     for (void *at = json_object_iter(all); at; at = json_object_iter_next(all, at)) {

@@ -88,6 +88,7 @@ class Site:
         self.conf = os.path.join(directory, "ov.conf")
         self.servers = []
         self.clients = []
+        self.closers = []  # functions for the end
         self.workers = Workers(self)
         self.server_environment = {}
         self.shared_environment = {}  # of the server and of all commands
@@ -344,6 +345,8 @@ class Site:
             terminate_or_kill(server)
             server.stdout.close()
         self.workers.stop()
+        for close in self.closers:
+            close()
         self.log.close()
         for path in self.disks:
             subprocess.run([DISK, "off", path], check=True)

@@ -1,4 +1,4 @@
-#include "actors/server/gateways.h"
+#include "actors/gateways/gateways.h"
 
 #include "actors/runtime/curve.h"
 #include "base/bucket/credentials.h"
@@ -13,7 +13,6 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/inotify.h>
-#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -230,20 +229,6 @@ follow_files(struct gateway_process *self, const struct conf *conf)
 
 /* ---- the process --------------------------------------------------------------------------- */
 
-/* Create the memory in which S3 requests are counted. The seals keep a gateway from cutting it short. */
-static int
-counters_open(void)
-{
-    const int fd = memfd_create("counters", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-    const bool is_sealed = fd >= 0 && ftruncate(fd, GATEWAY_COUNTERS_BYTES) == 0 &&
-        fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0;
-    const int moved = is_sealed ? fcntl(fd, F_DUPFD_CLOEXEC, PROGRAM_MEMORY) : -1;
-
-    if (fd >= 0)
-        close(fd);
-    return moved;
-}
-
 static enum outcome
 spawn(struct gateway_process *self, const struct conf *conf, struct report *report)
 {
@@ -367,6 +352,18 @@ follow_etc(struct gateway_process *self, const struct conf *conf)
     return is_watched ? -1 : ETC_MS;
 }
 
+/* Replace a region's gateway when the files change with which it finds and trusts the server. */
+static void
+follow_resolver(struct gateway_process *self, const struct conf *conf)
+{
+    const uint64_t stamp = stamp_of("/etc/resolv.conf") + stamp_of("/etc/hosts") +
+        (conf->worker.server_ca_file ? stamp_of(conf->worker.server_ca_file) : 0);
+
+    if (stamp != self->etc_stamp)
+        retire(self);
+    self->etc_stamp = stamp;
+}
+
 /* Watch a running gateway. Returns the time until its state may change, or -1. */
 static int
 watch(struct gateway_process *self)
@@ -394,6 +391,8 @@ supervise(struct gateway_process *self, const struct conf *conf)
         return -1;
     }
     check_ms = follow_etc(self, conf);
+    if (conf->worker.server_url)
+        follow_resolver(self, conf);
     follow_files(self, conf);
     if (conf->cluster.role == AS_STANDBY && self->began_ms == 0 && self->restart_ms == 0)
         self->restart_ms = now_ms + STANDBY_MS;
@@ -409,7 +408,8 @@ gateways_supervise(struct gateway_process all[GATEWAYS], const struct conf *conf
     int api_ms;
 
     if (conf->s3.is_on && all[GATEWAY_S3].counters < 0)
-        all[GATEWAY_API].counters = all[GATEWAY_S3].counters = counters_open();
+        all[GATEWAY_API].counters = all[GATEWAY_S3].counters =
+            program_memory_new("counters", GATEWAY_COUNTERS_BYTES);
     api_ms = supervise(&all[GATEWAY_API], conf);
     return sooner(api_ms, supervise(&all[GATEWAY_S3], conf));
 }

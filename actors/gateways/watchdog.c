@@ -1,4 +1,4 @@
-#include "actors/server/watchdog.h"
+#include "actors/gateways/watchdog.h"
 
 #include "base/clock.h"
 #include "base/system/program.h"

@@ -14,7 +14,7 @@
  * listener closes, so that no client hangs, and the verdict gets the reason.  The attempts go on.
  */
 
-#include "actors/server/watchdog.h"
+#include "actors/gateways/watchdog.h"
 #include "conf/conf.h"
 
 #include <jansson.h>
