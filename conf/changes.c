@@ -268,6 +268,7 @@ static const struct key backup_keys[] = {
     { ROW_NUMBER("keep_days", conf_backend, keep_days, 0, 0, INT64_MAX, NULL) },
     { ROW_NUMBER("keep_months", conf_backend, keep_months, 0, 0, INT64_MAX, NULL) },
     { ROW_NUMBER("away_days", conf_backend, away_days, 0, 0, INT64_MAX, NULL) },
+    { ROW_FLAG("only_served", conf_backend, is_narrow, false) },
     { ROW_FLAG("encryption.enabled", conf_backend, is_encrypted, false) },
 };
 

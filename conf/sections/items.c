@@ -11,7 +11,7 @@ enum { NAME_BYTES = 128 };
 
 struct item {
     char *name, *backend;
-    bool has_history;
+    bool has_history, is_narrow;
     uint64_t keep_days, keep_months, away_days;
     struct conf_backend *backup; /* the result */
 };
@@ -190,6 +190,7 @@ static const struct key item_keys[] = {
     { ROW_READ("encryption", read_place_encryption), .may_be_null = true },
     { ROW_READ("operations", read_operations), .may_be_null = true },
     { ROW_READ("serve", read_served) },
+    { ROW_FLAG("only_served", item, is_narrow, false) },
     { ROW_ALLOWED("excludes", KEY_LIST), .may_be_null = true },
 };
 const struct object item_object = OBJECT("a backup", item_keys);
@@ -271,6 +272,7 @@ read_item(struct conf_reader *self, json_t *json, const struct json_path *where,
     set_defaults(&item_object, &item);
     read_object(self, json, where, &item_object, &item);
     item.backup->has_history = item.has_history;
+    item.backup->is_narrow = item.is_narrow;
     item.backup->away_days = item.away_days;
     if (json_is_object(json)) {
         require(self, json, where, "name");
@@ -288,6 +290,9 @@ read_item(struct conf_reader *self, json_t *json, const struct json_path *where,
         set_retention(self, json, where, &item);
     if (kind && item.backup->served)
         check_region(self, where, item.backup);
+    else if (kind && item.is_narrow)
+        complain(self, &(struct json_path){ where, "only_served", 0 },
+            "the backup would get nothing, because \"serve\" names no bucket");
     self->conf->has_read_backups |= item.backup->serves_reads;
     read_excludes(self, json, where, item.backup);
     free(item.name);
