@@ -28,13 +28,17 @@ static const struct command setup_commands[] = {
         "knarr backup add usb /mnt/usb/knarr\n"
         "knarr backup add cloud s3://my-bucket/knarr --region eu-west-1\n"
         "knarr backup add nas s3://my-bucket/knarr --s3-endpoint https://nas:9000 --access-key ID\n"
-        "knarr backup add office --worker",
+        "knarr backup add office --worker\n"
+        "knarr backup add eu --worker --serve photos",
         0, 1, 3, .run = run_backup_add, .options = backup_add_options,
         .details =
             "You choose the name. The directory or prefix must be new or empty, and a bucket\n"
             "must already exist. For any service other than AWS, give --s3-endpoint.\n"
             "The server copies your existing files there by itself; 'knarr wait' returns\n"
-            "when it has finished." },
+            "when it has finished.\n"
+            "\n"
+            "With --serve, NAME may also be an unencrypted backup that already has a worker.\n"
+            "It then serves these buckets too, and still gets everything that it got before." },
     { "backup list", "[NAME]", "List the backups, or their workers",
         "knarr backup list\n"
         "knarr backup list --workers",

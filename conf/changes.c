@@ -142,7 +142,7 @@ add_item(struct bytes *text, const char *item)
     bytes_add_text(text, item);
 }
 
-static char *
+char *
 list_text(char *const *list)
 {
     struct bytes text = { NULL, 0, 0 };

@@ -40,4 +40,7 @@ bool conf_same_place(const struct conf_backend *, const struct conf_backend *);
 
 const struct conf_backend *conf_find_backup(const struct conf *, const char *name); /* or NULL */
 
+/* Return the texts with commas between them, on the heap. The list ends with NULL, or is NULL. */
+char *list_text(char *const *list);
+
 #endif

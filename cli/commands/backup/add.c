@@ -1,9 +1,11 @@
 /* add - adds a backup to ov.conf: in a directory, in a bucket, or at a worker. */
 
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
 #include "base/names/address.h"
 #include "base/names/shell.h"
+#include "cli/commands/backup/serve.h"
 #include "cli/commands/backup/workers.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/config/config.h"
@@ -19,13 +21,20 @@
 
 enum { ITEM_KEY_BYTES = 64, POLLS = 10, POLL_MS = 100, WORKER_PORT = 1935 };
 
-static char *s3_endpoint, *region, *access_key;
+static char *s3_endpoint, *region, *access_key, **served;
 static int has_worker, port, is_rclone;
 
+static const struct poptOption new_worker_options[] = {
+    { "port", 0, POPT_ARG_INT, &port, 0,
+        "the port on which the server starts to listen for workers (default: 1935)", "PORT" },
+    INCLUDE_OPTIONS(invitation_options),
+    POPT_TABLEEND,
+};
+
 static bool
-begin_adding(struct revision *revision, const char *name, json_t *take_item)
+add_item(struct revision *revision, const char *name, json_t *take_item)
 {
-    if (revision_begin(revision) && conf_find_backup(revision->conf, name))
+    if (revision->code == EXIT_DONE && conf_find_backup(revision->conf, name))
         revision->code = call_failed("the backup '%s' exists; choose another name", name);
     revision_set(revision, KEY_BACKUPS "[]", take_item);
     return revision->code == EXIT_DONE;
@@ -106,7 +115,8 @@ add_disk(struct call *call, json_t *retention)
     item = json_pack("{s:s, s:s, s:{s:s}}", "name", name, "backend", "local", "local", "local_dir",
         path);
     json_object_update(item, retention);
-    begin_adding(&revision, name, item);
+    revision_begin(&revision);
+    add_item(&revision, name, item);
     free(path);
     return end_adding(&revision, name);
 }
@@ -128,7 +138,8 @@ add_bucket(struct call *call, json_t *retention)
         json_object_update_new(json_object_get(item, "s3"),
             json_pack("{s:s, s:b, s:i}", "directory_marker_mode", "none", "loses_metadata", true,
                 "connections", 1));
-    if (begin_adding(&revision, name, item) && access_key) {
+    revision_begin(&revision);
+    if (add_item(&revision, name, item) && access_key) {
         snprintf(key, sizeof key, KEY_BACKUPS "[%zu].s3.secret_key", revision.conf->backup_count);
         revision_ask(&revision, key, "Secret key (not shown): ");
     }
@@ -160,24 +171,57 @@ check_port(struct revision *revision)
             "the server already listens for workers at %s, so leave out --port", endpoint);
 }
 
+static void
+add_new_worker(struct call *call, struct revision *revision, const char *name)
+{
+    json_t *item = json_pack("{s:s, s:s}", "name", name, "backend", "remote");
+    struct report report;
+
+    if (served)
+        json_object_update_new(item, serve_new_settings(revision->conf));
+    if (add_item(revision, name, item))
+        (revision->conf->worker_endpoint ? check_port : listen_for_workers)(revision);
+    if (served)
+        serve_add_buckets(revision, name, served, true);
+    if (revision_check(revision))
+        revision->code = invite_prepare(call, revision->conf);
+    if (!revision_apply(revision))
+        return;
+    if (served)
+        serve_explain(call, revision, name, served);
+    if (workers_check_own_keys(revision->conf, &report) == DONE)
+        revision->code = run_backup_invite(call);
+    else
+        text_advice(stdout, "Added the backup '%s'. Only the leader invites a worker: %s.", name,
+            report.text);
+}
+
+static void
+extend_worker(struct call *call, struct revision *revision, const char *name)
+{
+    if (!options_refuse(call, new_worker_options, "is only for a new backup"))
+        revision->code = EXIT_USAGE;
+    if (!serve_add_buckets(revision, name, served, false) || !revision_apply(revision))
+        return;
+    AUTO_FREE char *buckets = list_text(conf_find_backup(revision->conf, name)->served);
+
+    serve_explain(call, revision, name, served);
+    text_line(stdout, "The backup '%s' now serves %s.", name, buckets);
+    serve_explain_worker(revision->conf);
+}
+
 static enum exit_code
 add_worker(struct call *call)
 {
     const char *name = call->arguments[0];
     struct revision revision;
-    struct report report;
 
-    if (begin_adding(&revision, name, json_pack("{s:s, s:s}", "name", name, "backend", "remote")))
-        (revision.conf->worker_endpoint ? check_port : listen_for_workers)(&revision);
-    if (revision_check(&revision))
-        revision.code = invite_prepare(call, revision.conf);
-    if (!revision_apply(&revision))
+    if (!revision_begin(&revision))
         return revision_end(&revision);
-    if (workers_check_own_keys(revision.conf, &report) == DONE)
-        revision.code = run_backup_invite(call);
+    if (served && conf_find_backup(revision.conf, name))
+        extend_worker(call, &revision, name);
     else
-        text_advice(stdout, "Added the backup '%s'. Only the leader invites a worker: %s.", name,
-            report.text);
+        add_new_worker(call, &revision, name);
     return revision_end(&revision);
 }
 
@@ -206,16 +250,20 @@ static const struct poptOption bucket_options[] = {
 static const struct poptOption worker_options[] = {
     { "worker", 0, POPT_ARG_NONE, &has_worker, 0,
         "keep the backup on another machine, and print an invitation for it", NULL },
-    { "port", 0, POPT_ARG_INT, &port, 0,
-        "the port on which the server starts to listen for workers (default: 1935)", "PORT" },
-    INCLUDE_OPTIONS(invitation_options),
+    { "serve", 0, POPT_ARG_ARGV, &served, 0,
+        "let the worker answer S3 reads for this bucket; repeat it for more. A new backup gets "
+        "only these buckets",
+        "BUCKET" },
+    INCLUDE_OPTIONS(new_worker_options),
     POPT_TABLEEND,
 };
 
 const struct poptOption backup_add_options[] = {
     INCLUDE_OPTIONS(retention_options),
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
-        "confirm a backup that is on the primary's disk, or that other users can read", nullptr },
+        "confirm a backup that is on the primary's disk, or that other users can read; or a region "
+        "without encryption or TLS",
+        nullptr },
     OPTIONS_UNDER("For a bucket:", bucket_options),
     OPTIONS_UNDER("For another machine:", worker_options),
     POPT_TABLEEND,
