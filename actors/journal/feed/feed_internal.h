@@ -27,7 +27,7 @@ struct feeds {
     bool has_more_to_forget;      /* that checkpoint has dropped only some of the tombstones */
     struct wait *waits;
     struct poll *polls;
-    uint64_t key_list_requests, opened_s; /* regions.c */
+    uint64_t opened_s; /* regions.c */
     struct limit_request *limit_requests;
     struct folder_source *folders; /* placeholders.c */
     bool has_new_limits;           /* since the last checkpoint */

@@ -2,6 +2,7 @@
 
 #include "actors/journal/feed/feed_internal.h"
 #include "actors/journal/feed/polls.h"
+#include "actors/journal/primary/primary.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/reader/reader.h"
 #include "base/cleanup.h"
@@ -23,8 +24,6 @@ enum {
     KEYS_RETRY_MS = 5000,    /* after the list of keys could not be read */
     NOTED_AHEAD_S = 2 * 3600 /* see note_answer() */
 };
-
-static constexpr uint64_t KEY_LIST_REQUESTS = UINT64_C(1) << 63; /* repairs count from 0 */
 
 static struct region_feed *
 region_of(struct journal *self, unsigned b)
@@ -66,7 +65,7 @@ renew_grant(struct journal *self, unsigned b)
         send_grant(self, b, served_of(self, b), nullptr);
         return;
     }
-    follows->request = KEY_LIST_REQUESTS | ++self->feeds->key_list_requests;
+    follows->request = primary_number(self); /* so it differs from the requests of repairs */
     host_post(self->host, "reader",
         &(struct message){ .tag = READ_REQUEST,
             .read_request = { .request = follows->request,
@@ -82,7 +81,7 @@ regions_take_key_list(struct journal *self, struct envelope *envelope)
 {
     const struct message_read_response *m = &envelope_message(envelope)->read_response;
 
-    for (unsigned b = 0; b < self->backup_count && m->request & KEY_LIST_REQUESTS; b++) {
+    for (unsigned b = 0; b < self->backup_count; b++) {
         struct subscription *follows = &region_of(self, b)->follows;
         struct report ignored;
 
@@ -95,8 +94,9 @@ regions_take_key_list(struct journal *self, struct envelope *envelope)
             follows->grant_until_ms = clock_ms() + KEYS_RETRY_MS;
         send_grant(self, b, served_of(self, b), list);
         json_decref(list);
+        return true;
     }
-    return m->request & KEY_LIST_REQUESTS;
+    return false;
 }
 
 void
