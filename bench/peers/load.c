@@ -215,7 +215,7 @@ measure_lag(struct client *self)
 {
     const double answered = now();
 
-    while (!is_copied(self) && now() - answered < LAG_MAX_S)
+    while (!is_copied(self) && now() - answered < (double) LAG_MAX_S)
         usleep((useconds_t) (50 + (now() - answered) * 2e4));
     run.times[run.done++] = now() - answered;
     usleep((useconds_t) (10000 + rand() % 10000));

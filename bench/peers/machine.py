@@ -89,7 +89,7 @@ def drop_caches(pids):
 
 def load(mode, **options):
     """See load.c."""
-    options = dict(access=ACCESS, secret=SECRET, **options)
+    options = {'access': ACCESS, 'secret': SECRET, **options}
     return json.loads(run('peers_load', mode, *(f'{k}={v}' for k, v in options.items()),
                           timeout=float(options.get('seconds', 60)) + 60))
 

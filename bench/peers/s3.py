@@ -12,7 +12,8 @@ from machine import ACCESS, MIB, SECRET, Failed
 
 
 class S3:
-    def __init__(self, port):
+    def __init__(self, port, key=(ACCESS, SECRET)):
+        self.access, self.secret = key
         self.port, self.line = port, http.client.HTTPConnection('127.0.0.1', port, timeout=60)
 
     def open(self, method, path, query=None, body=None, headers=None):
@@ -26,11 +27,11 @@ class S3:
         names = ';'.join(headers)
         canonical = '\n'.join([method, path, query, *(f'{k}:{v}' for k, v in headers.items()), '',
                                names, payload])
-        key = ('AWS4' + SECRET).encode()
+        key = ('AWS4' + self.secret).encode()
         for part in *scope.split('/'), '\n'.join(['AWS4-HMAC-SHA256', stamp, scope,
                                                   hashlib.sha256(canonical.encode()).hexdigest()]):
             key = hmac.digest(key, part.encode(), 'sha256')
-        headers['authorization'] = (f'AWS4-HMAC-SHA256 Credential={ACCESS}/{scope}, '
+        headers['authorization'] = (f'AWS4-HMAC-SHA256 Credential={self.access}/{scope}, '
                                     f'SignedHeaders={names}, Signature={key.hex()}')
         self.line.request(method, path + ('?' + query if query else ''), body, headers)
         answer = self.line.getresponse()
