@@ -51,6 +51,8 @@ copies_take_results(struct region *self, struct view results)
     while (self->store.catalog && results.length > 0 && message_next(&results, &message)) {
         const struct message_result *m = &message.result;
 
+        if (message.tag == RESULT)
+            arrivals_end(self, m->path, m->position);
         if (message.tag != RESULT || m->kind != RESULT_ROW || m->outcome != DONE || m->orphaned ||
             !served_has_path(self->store.grant.served, m->path))
             continue;
@@ -142,6 +144,8 @@ copies_read(struct region *self, struct fiber *fiber, struct reading *reading, s
         return outcome;
     if (!fingerprint_is_known(&file->recorded))
         return report_elsewhere(report, "knows no hash");
+    if (arrivals_read(self, file, reading))
+        return DONE;
     if (require_verified(self, fiber, path, file, report) != DONE)
         return REFUSED;
     reading->attributes = &stored;

@@ -187,6 +187,21 @@ on_assign(void *arg, struct envelope *envelope)
     pass_to_backup(self, envelope);
 }
 
+/* A new session of the backup has no result for the offers of the last one. */
+static void
+on_feed_passing(void *self, struct envelope *envelope)
+{
+    arrivals_clear(self);
+    pass_to_backup(self, envelope);
+}
+
+static void
+on_offer_passing(void *self, struct envelope *envelope)
+{
+    arrivals_add(self, envelope);
+    pass_to_backup(self, envelope);
+}
+
 /* Keep invariant 1, also across a restart. The journal is ahead of the rows only for short times. */
 static void
 on_offered(void *arg, struct envelope *envelope)
@@ -291,6 +306,7 @@ region_close(void *arg)
     }
     board_unmap(&self->board);
     holds_fini(&self->holds);
+    arrivals_clear(self);
     gateway_sessions_free(self);
     free(self->suspect);
 }
@@ -340,12 +356,12 @@ static const struct handler handlers[] = {
     { PROGRESS, on_progress },
     { ASSIGN, on_assign },
     { OFFERED, on_offered },
-    { OFFER, pass_to_backup },
+    { OFFER, on_offer_passing },
     { PIECE, pass_to_backup },
     { ACCESS, pass_to_backup },
     { TASK, pass_to_backup },
     { SCAN, pass_to_backup },
-    { FEED, pass_to_backup },
+    { FEED, on_feed_passing },
     { RETRY_NOW, pass_to_backup },
     { TUNE, pass_to_backup },
     { KIT, pass_to_backup },

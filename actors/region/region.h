@@ -34,6 +34,7 @@
  *     region.c    the table of messages; the questions; the gateway's process
  *     requests.c  the gateway's sessions and requests
  *     copies.c    which copies are right; reads them
+ *     arrivals.c  small objects that have no copy yet
  *     store.c     the rows, and what else outlives a restart
  *     holds.c     paths that are passed on until the rows have caught up
  */

@@ -51,6 +51,7 @@ struct region {
 
     struct gateway_session *sessions;
     uint64_t keys_version; /* of the grant's list */
+    struct arrival *arrivals;
     struct fibers reads, hashes;
     bool is_hashing; /* a large copy, in the background */
 };
@@ -72,6 +73,14 @@ void store_release_holds(struct region *);
 [[nodiscard]] enum outcome store_admit(struct region *, const char *path, bool is_listing,
     struct report *);
 enum outcome report_elsewhere(struct report *, const char *reason);
+
+/* ---- arrivals.c ---- */
+
+void arrivals_add(struct region *, struct envelope *offer);
+void arrivals_end(struct region *, struct view path, uint64_t position); /* up to this position */
+void arrivals_clear(struct region *);
+/* Read the content of this row from memory. False: it is not there. */
+bool arrivals_read(const struct region *, const struct file *, struct reading *);
 
 /* ---- copies.c ---- */
 

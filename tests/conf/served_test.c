@@ -121,7 +121,7 @@ a_backup_that_cannot_serve_is_refused(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct parsed parsed = parse(rows[i].top, rows[i].item);
 
-        expect_problems(&parsed, (const char *const[]){ rows[i].problem, nullptr });
+        check(parsed.problems.count == 1 && strstr(parsed.problems.at->text, rows[i].problem));
         parsed_free(&parsed);
     }
 }

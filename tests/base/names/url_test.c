@@ -66,7 +66,16 @@ a_url_has_its_parts_or_none(void)
     }
 }
 
+static void
+a_port_is_given_or_follows_from_the_scheme(void)
+{
+    check(url_port("http://a.example") == 80 && url_port("HTTPS://a.example/") == 443);
+    check(url_port("https://a.example:9000/") == 9000);
+    check(url_port("https://[::1]") == 443 && url_port("http://[::1]:81") == 81);
+}
+
 static const struct test tests[] = {
+    { "a port is given, or follows from the scheme", a_port_is_given_or_follows_from_the_scheme },
     { "a URL has its parts, or none", a_url_has_its_parts_or_none },
     { "only the login goes", only_the_login_goes },
 };

@@ -1,6 +1,8 @@
 """A region answers the reads that it is sure of, and passes everything else on to the server."""
 
 import hashlib
+import itertools
+import json
 import os
 import random
 import signal
@@ -9,7 +11,7 @@ import sys
 
 import pytest
 
-from support import MIB, LeftOut, s3_api, same, until
+from support import MIB, LeftOut, content_of, s3_api, same, until
 from support.region import Home
 from support.s3_api import ALL
 from support.site import REVISION
@@ -93,6 +95,24 @@ def test_whatever_the_region_refuses_the_server_judges(site):
     same(passed_on(eu, lambda: app.do("GET", "/photos/a", headers={"x-knarr-consistency": "primary"})).body, b"photo")
     passed_on(eu, lambda: app.ask("GET", "/photos/a", headers={"x-knarr-min-seq": "999999"}))
     same(eu.locally(lambda: app.do("GET", "/photos/a", headers={"x-knarr-min-seq": "1"})).body, b"photo")
+
+
+def test_a_small_object_is_served_before_the_backup_has_stored_it(site):
+    home, eu = region_with_objects(site)
+    conf = json.loads(content_of(site.conf))
+    conf["storage"]["agfs"]["knarr"]["backup_flush_delay_ms"] = 10000
+    site.write_conf(json.dumps(conf))
+    s3 = s3_api.after(site, lambda: site.knarr("config", "reload"))
+    keys = map(str, itertools.count())
+
+    def is_served_without_a_copy():
+        key = next(keys)
+        s3.do("PUT", "/photos/first", b"a lone write would be stored at once", {"x-knarr-acks": "all"})
+        s3.do("PUT", "/photos/" + key, b"content")
+        same(eu.locally(lambda: eu.client().do("GET", "/photos/" + key, headers={"Range": "bytes=3-"})).body, b"tent")
+        return not os.path.exists(copy_of(eu, key))
+
+    until(is_served_without_a_copy, "a local answer before the copy")
 
 
 def test_without_answers_to_its_questions_a_region_passes_reads_on(site):
