@@ -95,6 +95,7 @@ story(commands quick)
 story(usability quick)
 story(table quick)
 story(region quick)
+story(region_join quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   story(s3_api quick SWEEP is_a_dictionary SLOW buckets)
   story(s3_web quick SLOW buckets)

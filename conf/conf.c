@@ -569,15 +569,25 @@ begin(struct conf_problems *problems, void (*top)(struct conf_reader *, json_t *
         .read_top = top };
 }
 
+static enum outcome
+parse(struct conf **self, struct view text, const char *file, struct conf_reader reader)
+{
+    reader.conf->file = memory_print("%s", file);
+    read_text(&reader, text);
+    return finish(&reader, file, self);
+}
+
 enum outcome
 conf_parse(struct conf **self, const char *text, size_t length, const char *file,
     struct conf_problems *problems)
 {
-    struct conf_reader reader = begin(problems, read_top);
+    return parse(self, (struct view){ text, length }, file, begin(problems, read_top));
+}
 
-    reader.conf->file = memory_print("%s", file);
-    read_text(&reader, (struct view){ text, length });
-    return finish(&reader, file, self);
+enum outcome
+conf_parse_worker(struct conf **self, const char *text, struct conf_problems *problems)
+{
+    return parse(self, view_of(text), "worker.conf", begin(problems, read_worker));
 }
 
 static enum outcome

@@ -1,6 +1,7 @@
 #include "conf/invitation.h"
 
 #include "base/bytes.h"
+#include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/hex.h"
 #include "base/memory.h"
@@ -48,7 +49,8 @@ invitation_print(const struct invitation *self)
 
     hex_write(server, self->server_key, CURVE_KEY_BYTES);
     hex_write(secret, self->secret_key, CURVE_KEY_BYTES);
-    return memory_print(PREFIX "%s@%s/%s%s", self->backup, self->addresses, server, secret);
+    return memory_print(PREFIX "%s@%s/%s%s%s%s", self->backup, self->addresses, self->server_url,
+        *self->server_url ? "/" : "", server, secret);
 }
 
 /* Copy the leading `allowed` characters, and skip the `separator` after them. */
@@ -62,6 +64,30 @@ parse_part(const char **line, const char *allowed, char separator, char *into, s
     memcpy(into, *line, length);
     *line += length + 1;
     return true;
+}
+
+/* Copy a leading "http://HOST:PORT/" without its last slash, and skip it. */
+static bool
+parse_url(const char **line, char *into, size_t capacity)
+{
+    const size_t scheme = strncmp(*line, "https://", 8) == 0 ? 8
+        : strncmp(*line, "http://", 7) == 0                  ? 7
+                                                             : 0;
+
+    memcpy(into, *line, scheme);
+    *line += scheme;
+    return scheme > 0 && parse_part(line, ADDRESS, '/', into + scheme, capacity - scheme);
+}
+
+void
+invitation_set_server_url(struct invitation *self, const char *url)
+{
+    AUTO_FREE char *text = memory_print("%s/", url);
+    char parsed[sizeof self->server_url] = "";
+    const char *rest = text;
+
+    if (parse_url(&rest, parsed, sizeof parsed) && !rest[strspn(rest, "/")])
+        memcpy(self->server_url, parsed, sizeof parsed);
 }
 
 static void
@@ -98,6 +124,7 @@ invitation_parse(struct invitation *self, const char *line)
     line += strlen(PREFIX);
     if (!parse_part(&line, PLAIN, '@', self->backup, sizeof self->backup) ||
         !parse_part(&line, ADDRESS, '/', self->addresses, sizeof self->addresses) ||
+        (*line == 'h' && !parse_url(&line, self->server_url, sizeof self->server_url)) ||
         !parse_part(&line, DIGITS "abcdef", '\0', keys, sizeof keys))
         return false;
     parse_key(keys, self->server_key);

@@ -6,6 +6,7 @@
  * it, and the operator passes it to `knarr-worker join` on the other machine:
  *
  *     knarr1:BACKUP@HOST:PORT/KEYS
+ *     knarr1:BACKUP@HOST:PORT/https://HOST:PORT/KEYS      for a region, with the server's S3 API
  *
  * A cluster has several HOST:PORT, with commas. KEYS has 128 hexadecimal digits: the public key of
  * the server, and the secret key of the invitation. The secret key never opens a backup. The key
@@ -28,6 +29,7 @@ enum { CURVE_KEY_BYTES = 32, CURVE_TEXT_BYTES = 41 /* Z85, with a NUL */ };
 struct invitation {
     char backup[129];
     char addresses[4096]; /* "HOST:PORT,..." */
+    char server_url[300]; /* "https://HOST:PORT"; or "" */
     uint8_t server_key[CURVE_KEY_BYTES], secret_key[CURVE_KEY_BYTES];
 };
 
@@ -35,6 +37,8 @@ struct invitation {
 bool invitation_allows_name(const char *backup);
 /* Return true for "HOST:PORT,...", with nothing that could name another kind of endpoint. */
 bool invitation_allows_addresses(const char *addresses);
+/* Set `server_url`, unless the URL has more than a scheme, a host and a port. */
+void invitation_set_server_url(struct invitation *, const char *url);
 /* Return the endpoint list of a worker, "tcp://HOST:PORT,...", on the heap. */
 char *invitation_endpoints(const struct invitation *);
 /* Return the line, on the heap. */
@@ -47,6 +51,12 @@ bool invitation_parse(struct invitation *, const char *line);
 /* ---- the files of both sides ---------------------------------------------------------------- */
 
 #define OWNER_UNCHANGED ((uid_t) -1)
+
+struct conf;
+struct conf_problems;
+
+/* Like conf_load_worker(), for the text that a join is about to save. */
+enum outcome conf_parse_worker(struct conf **, const char *text, struct conf_problems *);
 
 /* Create the missing directories of a path durably, with the mode 0750. */
 enum outcome invitation_make_directory(struct view path, uid_t owner, struct report *);

@@ -17,6 +17,12 @@
 
 #include <jansson.h>
 
+/*
+ * Marks a request that a region has passed on. The server's answer to such a health check has this
+ * header, too, with the Host that has arrived, so that a join finds a proxy that changes it.
+ */
+#define REGION_HEADER "x-knarr-region"
+
 enum { SERVED_BUCKETS_MAX = 256, GRANT_BYTES_MAX = 1 << 20 };
 
 struct served {

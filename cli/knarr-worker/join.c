@@ -8,6 +8,7 @@
 #include "base/names/address.h"
 #include "base/system/dial.h"
 #include "base/system/program.h"
+#include "cli/knarr-worker/region.h"
 #include "cli/setup/risks.h"
 #include "conf/conf.h"
 #include "conf/places.h"
@@ -23,8 +24,9 @@ struct joining {
     char *config, *key, *secret, *server_key; /* absolute paths of the new files */
     char *place;
     json_t *settings;
-    char *text;  /* of the configuration */
-    uid_t owner; /* the user of the package's service; or OWNER_UNCHANGED */
+    json_t *region; /* the section "s3_api"; or NULL */
+    char *text;     /* of the configuration */
+    uid_t owner;    /* the user of the package's service; or OWNER_UNCHANGED */
     bool may_expose;
 };
 
@@ -69,6 +71,8 @@ compose(struct joining *self)
         "server_key", self->server_key, "backup", "name", name, "backend", "local", "local",
         "local_dir", self->place);
     json_object_update(json_object_get(json, "backup"), self->settings);
+    if (self->region)
+        json_object_set(json, "s3_api", self->region);
     if (json && !strchr(directory, '$') && !strchr(self->place, '$'))
         text = json_dumps(json, JSON_INDENT(2));
     json_decref(json);
@@ -146,6 +150,9 @@ prepare(struct joining *self, struct report *report)
             "the disk of %.200s may not be mounted, or needs the mount option umask=077. With "
             "--yes, other users could read the backup there, unless the server encrypts it",
             self->place);
+    outcome = self->region ? region_check(self->text, self->owner, report) : DONE;
+    if (outcome != DONE)
+        return outcome;
     directory = parent_of(self->config);
     outcome = make_directory(directory, report);
     free(directory);
@@ -331,6 +338,20 @@ join_enrol(const struct invitation *invitation, const char *public_key, struct b
 
 /* ---- the join -------------------------------------------------------------------------------- */
 
+static void
+print_region(const struct joining *self)
+{
+    if (self->region)
+        printf("    S3             %s://%s\n",
+            json_object_get(self->region, "tls_key_file") ? "https" : "http",
+            json_string_value(json_object_get(self->region, "listen")));
+    else if (*self->invitation->server_url)
+        printf("Without --listen, this machine only stores. To answer S3 reads, add this to the "
+               "configuration, and restart the worker:\n"
+               "    \"s3_api\": {\"listen\": \"*:9000\", \"server_url\": \"%s\"}\n",
+            self->invitation->server_url);
+}
+
 static enum outcome
 enrol_and_save(const struct joining *self, struct report *report)
 {
@@ -355,6 +376,8 @@ enrol_and_save(const struct joining *self, struct report *report)
                "    public key     %s\n",
             self->invitation->backup, self->invitation->addresses, self->place, self->config,
             public_key);
+    if (outcome == DONE)
+        print_region(self);
     fflush(stdout);
     zcert_destroy(&pair);
     free(text);
@@ -407,6 +430,8 @@ join(const struct invitation *invitation, const char *config, const char *direct
 
     if (directory && address_require_local(directory, report) != DONE)
         return REFUSED;
+    if (region_from_options(&self.region, invitation, report) != DONE)
+        return REFUSED;
     zsys_handler_set(NULL); /* stop czmq from catching Ctrl-C */
     umask(022);             /* the service must pass through new parent directories */
     self.config = choose_path(config, join_config_directory(), invitation->backup, ".conf");
@@ -428,5 +453,6 @@ join(const struct invitation *invitation, const char *config, const char *direct
     free(self.server_key);
     free(self.place);
     free(self.text);
+    json_decref(self.region);
     return outcome;
 }

@@ -19,7 +19,7 @@ const char *join_config_directory(void); /* the default for this user; may begin
 /*
  * Enrol at the server, write the keys and the configuration, and start the service if possible.
  * `config` is the file to write, `directory` the place of the backup; NULL: the default.
- * `settings` go into the item of the backup.
+ * `settings` go into the item of the backup, and the options of region.h into "s3_api".
  */
 enum outcome join(const struct invitation *, const char *config, const char *directory,
     json_t *settings, bool may_expose /* the directory to other users */, struct report *);

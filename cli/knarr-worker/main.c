@@ -19,6 +19,7 @@
 #include "cli/commands/backup/old_journal.h"
 #include "cli/knarr-worker/join.h"
 #include "cli/knarr-worker/prune.h"
+#include "cli/knarr-worker/region.h"
 #include "cli/knarr-worker/status.h"
 #include "cli/line/options.h"
 #include "cli/setup/retention.h"
@@ -151,7 +152,7 @@ run_status(const char *config, bool is_json)
 
     if (!conf)
         return EXIT_USAGE;
-    outcome = worker_print_status(conf->backups, is_json, &report);
+    outcome = worker_print_status(conf, is_json, &report);
     if (outcome != DONE)
         fprintf(stderr, "knarr-worker: %s\n", remedy_plain(remedy_make_printable(report.text)));
     conf_free(&conf);
@@ -179,16 +180,19 @@ static const struct poptOption table[] = {
     { "json", 0, POPT_ARG_NONE, &given.json, 0, "with 'status': print JSON", NULL },
     { "version", 0, POPT_ARG_NONE, &given.wants_version, 0, "print the version", NULL },
     OPTIONS_UNDER("With 'join':", retention_options),
+    OPTIONS_UNDER("With 'join', for a region:", region_options),
     POPT_AUTOHELP POPT_TABLEEND,
 };
 
-#define USAGE                                                                               \
-    "--config FILE\n"                                                                       \
-    "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes [--give-up]]\n" \
-    "       knarr-worker status [--config FILE] [--json]\n"                                 \
-    "       knarr-worker replay --config FILE\n"                                            \
-    "       knarr-worker join LINE [--dir DIR] [--config FILE] [--yes]\n"                   \
-    "                              [--keep-days DAYS] [--keep-months MONTHS]"
+#define USAGE                                                                                   \
+    "--config FILE\n"                                                                           \
+    "       knarr-worker --config FILE --versions-before TIME [PATH] [--yes [--give-up]]\n"     \
+    "       knarr-worker status [--config FILE] [--json]\n"                                     \
+    "       knarr-worker replay --config FILE\n"                                                \
+    "       knarr-worker join LINE [--dir DIR] [--config FILE] [--yes]\n"                       \
+    "                              [--keep-days DAYS] [--keep-months MONTHS]\n"                 \
+    "                              [--listen HOST:PORT [--server-url URL] [--server-ca FILE]\n" \
+    "                               [--tls-cert FILE --tls-key FILE]]"
 
 static int
 refuse_usage(void)
@@ -207,7 +211,8 @@ run(const char **words, json_t *retention)
     struct conf *conf;
     int status;
 
-    if ((given.gives_up && !given.yes) || (json_object_size(retention) > 0 && !joins))
+    if ((given.gives_up && !given.yes) ||
+        ((json_object_size(retention) > 0 || region_has_options()) && !joins))
         return refuse_usage();
     if (joins && !given.before && !given.gives_up && !given.json)
         return run_join(words[1], given.config, given.directory, retention, given.yes);

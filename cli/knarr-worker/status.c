@@ -54,9 +54,14 @@ print_change(const char *label, uint64_t seq, uint64_t at_ns, const char *otherw
 }
 
 static void
-print_text(const struct conf_backend *backup, const struct manifest_summary *summary)
+print_text(const struct conf *conf, const struct manifest_summary *summary)
 {
+    const struct conf_backend *backup = conf->backups;
+
     text_line(stdout, "%-16s%s, in %s", "backup", backup->name, backup->place);
+    if (conf->s3.is_on)
+        text_line(stdout, "%-16s%s://%s, for the server at %s", "S3",
+            conf_listener_scheme(&conf->s3.listener), conf->s3.listen, conf->worker.server_url);
     print_change("newest change", summary->seq, summary->changed_ns, "none");
     print_change("recovery point", summary->recovery_seq, summary->recovery_ns,
         "none: the backup may lack older files");
@@ -78,13 +83,26 @@ add_change(struct json *json, const char *key, uint64_t seq, uint64_t at_ns)
 }
 
 static void
-print_json(const struct conf_backend *backup, const struct manifest_summary *summary)
+add_region(struct json *json, const struct conf *conf)
 {
+    json_open(json, "s3_api", '{');
+    json_text(json, "scheme", conf_listener_scheme(&conf->s3.listener));
+    json_text(json, "listen", conf->s3.listen);
+    json_text(json, "server_url", conf->worker.server_url);
+    json_close(json, '}');
+}
+
+static void
+print_json(const struct conf *conf, const struct manifest_summary *summary)
+{
+    const struct conf_backend *backup = conf->backups;
     struct json json = { stdout, false };
 
     json_open(&json, NULL, '{');
     json_text(&json, "backup", backup->name);
     json_text(&json, "directory", backup->place);
+    if (conf->s3.is_on)
+        add_region(&json, conf);
     add_change(&json, "newest_change", summary->seq, summary->changed_ns);
     add_change(&json, "recovery_point", summary->recovery_seq, summary->recovery_ns);
     json_close(&json, '}');
@@ -92,12 +110,12 @@ print_json(const struct conf_backend *backup, const struct manifest_summary *sum
 }
 
 enum outcome
-worker_print_status(const struct conf_backend *backup, bool is_json, struct report *report)
+worker_print_status(const struct conf *conf, bool is_json, struct report *report)
 {
     struct manifest_summary summary;
-    const enum outcome outcome = summarize(backup, &summary, report);
+    const enum outcome outcome = summarize(conf->backups, &summary, report);
 
     if (outcome == DONE)
-        (is_json ? print_json : print_text)(backup, &summary);
+        (is_json ? print_json : print_text)(conf, &summary);
     return outcome;
 }

@@ -9,6 +9,6 @@
 
 #include "conf/conf.h"
 
-enum outcome worker_print_status(const struct conf_backend *, bool is_json, struct report *);
+enum outcome worker_print_status(const struct conf *, bool is_json, struct report *);
 
 #endif

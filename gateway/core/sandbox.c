@@ -56,6 +56,8 @@ static const char *const user_databases[] = { "/etc/passwd", "/etc/group", "/run
     "/run/nslcd", "/run/samba/winbindd", "/run/systemd/userdb", "/var/lib/sss/mc",
     "/var/lib/sss/pipes/nss", NULL };
 
+enum { DNS_PORT = 53 }; /* a long answer comes over TCP */
+
 /* For the name and the certificate of a region's server. */
 static const char *const resolver_files[] = { "/etc/resolv.conf", "/etc/host.conf", "/etc/gai.conf",
     "/run/systemd/resolve", "/run/nscd", "/etc/ssl/certs", "/etc/pki/tls/certs",
@@ -112,6 +114,7 @@ allow_server_url(const struct ruleset *self, const struct sandbox *sandbox)
     if (sandbox->server_ca_file)
         allow_path(self, sandbox->server_ca_file, TO_READ);
     allow_port(self, url_port(sandbox->server_url));
+    allow_port(self, DNS_PORT);
 }
 
 /*
@@ -243,6 +246,8 @@ allow_resolver(scmp_filter_ctx filter)
     allow_if(filter, SCMP_SYS(ioctl), SCMP_A1(SCMP_CMP_EQ, FIONREAD, 0));
     allow_socket(filter, AF_INET, SOCK_DGRAM, 0);
     allow_socket(filter, AF_INET6, SOCK_DGRAM, 0);
+    allow_socket(filter, AF_INET, SOCK_STREAM, 0);
+    allow_socket(filter, AF_INET6, SOCK_STREAM, 0);
 }
 
 /*

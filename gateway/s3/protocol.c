@@ -300,6 +300,17 @@ answer_live(struct request *request)
     answer_empty(request, 200);
 }
 
+static void
+answer_ready(struct request *request)
+{
+    const struct call *self = request->state;
+    const char *host = call_header(self, "host");
+
+    ready(request);
+    if (host && call_header(self, REGION_HEADER))
+        answer_header(request, REGION_HEADER, "%s", host);
+}
+
 /*
  * Return the route of a health check, or NULL. `mc ready` and the probes that were written for MinIO
  * have no key, and neither has a cluster's load balancer. With a signature, or with a bucket in the
@@ -309,7 +320,7 @@ static const struct route *
 find_probe(const struct call *self)
 {
     static const struct route live = { .handle = answer_live, .flags = NO_SESSION };
-    static const struct route serves = { .handle = ready, .flags = NO_SESSION };
+    static const struct route serves = { .handle = answer_ready, .flags = NO_SESSION };
     const char *path = self->request->path;
 
     if (!is_among(self->head.method, "GET HEAD") || !signature_is_absent(&self->head) ||

@@ -178,12 +178,13 @@ print_line(const struct invitation *invitation, uint64_t expires_s)
     fprintf(stderr,
         "\n"
         "On the other machine:\n"
-        "    sudo knarr-worker join %s\n"
+        "    sudo knarr-worker join %s%s\n"
         "That machine must reach %s; --host sets a different address.\n"
         "Keep the line secret: the first machine that uses it gets the backup '%s'.\n"
         "It works once, until %s.\n",
         strchr(line, '[') ? "'LINE'" : "LINE", /* brackets are a pattern for a shell */
-        invitation->addresses, invitation->backup, text_time(expires_s * 1000000000, until));
+        *invitation->server_url ? " --listen '*:9000'" : "", invitation->addresses,
+        invitation->backup, text_time(expires_s * 1000000000, until));
     free(line);
 }
 
@@ -224,6 +225,9 @@ prepare(const struct call *call, const struct conf *conf, struct invitation *inv
         return EXIT_FAILED;
     snprintf(invitation->backup, sizeof invitation->backup, "%s", name);
     choose_addresses(invitation, conf);
+    for (size_t i = 0; conf->s3.public_url && i < conf->backup_count; i++)
+        if (conf->backups[i].served && streq(conf->backups[i].name, name))
+            invitation_set_server_url(invitation, conf->s3.public_url);
     line = invitation_print(invitation);
     is_well_formed = invitation_parse(&parsed, line);
     free(line);

@@ -10,6 +10,7 @@
  * operation never touches the client's connection, so it may go on after the client has left.
  */
 
+#include "conf/served.h"
 #include "gateway/core/upload.h"
 #include "gateway/s3/call/service.h"
 #include "gateway/s3/wire/payload.h"
@@ -33,10 +34,9 @@ enum {               /* flags of an operation */
 };
 
 /*
- * A region adds this header to what it passes on. The answer to a read then tells which state it
+ * A region adds REGION_HEADER to what it passes on. The answer to a read then tells which state it
  * shows: an object by its object_stamp(), and a bucket by a cursor (transport/cursor.h).
  */
-#define REGION_HEADER "x-knarr-region"
 #define STAMP_HEADER "x-knarr-stamp"
 #define CURSOR_HEADER "x-knarr-cursor"
 
