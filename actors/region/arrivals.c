@@ -6,6 +6,7 @@
  */
 #include "actors/region/region_internal.h"
 
+#include <assert.h>
 #include <sys/param.h>
 #include <uthash.h>
 
@@ -28,6 +29,7 @@ arrival_at(const struct region *self, struct view path)
 static void
 arrival_free(struct region *self, struct arrival *arrival)
 {
+    assert(arrival != self->arrivals || !arrival->hh.prev);
     HASH_DEL(self->arrivals, arrival);
     body_clear(&arrival->content);
     free(arrival);
@@ -48,8 +50,8 @@ arrivals_add(struct region *self, struct envelope *offer)
     arrivals_end(self, path, UINT64_MAX);
     arrival->position = row.item.position;
     body_share(&arrival->content, envelope_body(offer));
-    HASH_ADD_KEYPTR(hh, self->arrivals, memcpy(arrival->path, path.at, path.length), path.length,
-        arrival);
+    memcpy(arrival->path, path.at, path.length);
+    HASH_ADD_KEYPTR(hh, self->arrivals, arrival->path, path.length, arrival);
 }
 
 void

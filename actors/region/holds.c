@@ -46,9 +46,9 @@ later_marks(struct marks one, struct marks other)
 void
 holds_add(struct holds *self, const char *path, bool is_tree, struct marks until)
 {
-    for (struct hold *hold = self->at; hold && hold < self->at + self->count; hold++)
-        if (hold->is_tree == is_tree && strcmp(hold->path, path) == 0) {
-            hold->until = later_marks(hold->until, until);
+    for (size_t i = 0; i < self->count; i++)
+        if (self->at[i].is_tree == is_tree && strcmp(self->at[i].path, path) == 0) {
+            self->at[i].until = later_marks(self->at[i].until, until);
             return;
         }
     if (self->count == HOLDS_MAX) {

@@ -16,6 +16,7 @@
 #include "conf/gateway/key_list.h"
 #include "transport/revision.h"
 
+#include <assert.h>
 #include <sys/param.h>
 #include <uthash.h>
 
@@ -55,6 +56,7 @@ session_of(const struct region *self, const struct envelope *envelope)
 static void
 session_free(struct region *self, struct gateway_session *session)
 {
+    assert(session != self->sessions || !session->hh.prev);
     HASH_DEL(self->sessions, session);
     free(session->account);
     free(session);
@@ -86,8 +88,8 @@ on_gateway_greet(void *arg, struct envelope *envelope)
         session_free(self, session ? session : self->sessions);
     session = memory_new(sizeof *session + peer.length);
     session->account = view_dup(m->account);
-    HASH_ADD_KEYPTR(hh, self->sessions, memcpy(session->peer, peer.at, peer.length), peer.length,
-        session);
+    memcpy(session->peer, peer.at, peer.length);
+    HASH_ADD_KEYPTR(hh, self->sessions, session->peer, peer.length, session);
     host_welcome(self->host, envelope);
     host_reply(self->host, peer,
         &(struct message){ .tag = WELCOME,

@@ -284,7 +284,8 @@ passage_send(struct call *call, bool is_last)
     if (wants_more && !is_last)
         return true;
     self->answer = upstream_await(self->upstream);
-    const bool is_held = hold(call);
+    /* Part of a body changes nothing, so a stranger gains no hold by letting an upload fail. */
+    const bool is_held = (!is_last && self->answer->status == 0) || hold(call);
 
     if (!has_reached_server(call))
         return false;
