@@ -36,12 +36,18 @@ skip(struct view *text, const char *beginning)
 }
 
 bool
+served_has_settings(struct served self, struct view path)
+{
+    return skip(&path, SETTINGS_DIRECTORY) && served_has_bucket(self, path);
+}
+
+bool
 served_has_path(struct served self, struct view path)
 {
     const char *slash;
 
-    if (skip(&path, SETTINGS_DIRECTORY))
-        return served_has_bucket(self, path);
+    if (served_has_settings(self, path))
+        return true;
     if (!self.buckets || !skip(&path, "/") || !skip(&path, self.account) ||
         !skip(&path, "/" BUCKETS_SCOPE "/"))
         return false;

@@ -35,6 +35,7 @@ struct served served_by(const struct conf *, const struct conf_backend *);
 bool served_has_bucket(struct served, struct view name);
 /* Return true for the directory of a served bucket, the paths below it, and the bucket's settings. */
 bool served_has_path(struct served, struct view path);
+bool served_has_settings(struct served, struct view path);
 /* Return true if the key opens nothing else. */
 bool served_confines(struct served, const struct conf_s3_key *);
 

@@ -307,6 +307,7 @@ region_close(void *arg)
     board_unmap(&self->board);
     holds_fini(&self->holds);
     arrivals_clear(self);
+    holds_fini(&self->confirmed);
     gateway_sessions_free(self);
     free(self->suspect);
 }

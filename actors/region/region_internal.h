@@ -35,10 +35,11 @@ struct region {
 
     struct store store;
     struct holds holds;
-    uint64_t open_ms;      /* the next attempt to open the store */
-    uint64_t failed_ms;    /* its last failure; or 0 */
-    struct report failure; /* why it is closed; or an empty text */
-    bool is_dirty;         /* rows or holds await a commit */
+    struct holds confirmed; /* see hold_path() */
+    uint64_t open_ms;       /* the next attempt to open the store */
+    uint64_t failed_ms;     /* its last failure; or 0 */
+    struct report failure;  /* why it is closed; or an empty text */
+    bool is_dirty;          /* rows or holds await a commit */
     uint64_t saved_ms;
 
     /* The subscription; see QUESTION. */

@@ -341,6 +341,25 @@ marks_of(const struct region *self, const struct message_hold *m)
 }
 
 /*
+ * If the server has shown what our row says, the path is only *confirmed*. It gets a hold if another
+ * row arrives before the next answer, because that row may be older than what the client has seen:
+ *
+ *     1. Somebody stores an object, and removes it. Both rows are on their way to us.
+ *     2. A client asks for the object, and gets the server's 404.
+ *     3. The first row arrives, and the client finds the object after all.
+ *
+ * Test: a_late_row_does_not_bring_back_an_object_that_the_server_has_denied, in region_story.py.
+ */
+static void
+hold_path(struct region *self, const char *path, const struct message_hold *m)
+{
+    if (m->stamp != 0 && m->stamp == stamp_of(self, path))
+        holds_add(&self->confirmed, path, false, marks_of(self, m));
+    else
+        store_hold(self, path, m->is_tree, marks_of(self, m));
+}
+
+/*
  * Without a grant we know neither the account nor the buckets. We then hold everything, because a
  * store with old rows may still open.
  */
@@ -358,8 +377,7 @@ on_gateway_hold(void *arg, struct envelope *envelope)
     if (!served.buckets || m->uri.length == 0)
         store_hold(self, "/", true, marks_of(self, m));
     else if (uri_to_path(m->uri, view_of(served.account), view_of(""), path, &ignored) == DONE &&
-        served_has_path(served, view_of(path)) &&
-        (m->stamp == 0 || m->stamp != stamp_of(self, path)))
-        store_hold(self, path, m->is_tree, marks_of(self, m));
+        served_has_path(served, view_of(path)))
+        hold_path(self, path, m);
     send_answer(self, envelope_peer(envelope), m->id, DONE, nullptr);
 }

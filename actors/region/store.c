@@ -202,6 +202,10 @@ put_row(struct region *self, const struct message_item *item)
         catalog_row_delete(self->store.catalog, path);
     else
         catalog_row_put(self->store.catalog, &row);
+    if (served_has_settings(self->store.grant.served, item->path))
+        self->board->keys = ++self->keys_version;
+    if (holds_cover(&self->confirmed, path))
+        holds_add(&self->holds, path, false, (struct marks){ .question = self->question + 1 });
     self->is_dirty = true;
 }
 
@@ -232,6 +236,7 @@ store_hold(struct region *self, const char *path, bool is_tree, struct marks unt
 void
 store_release_holds(struct region *self)
 {
+    holds_release(&self->confirmed, self->rows);
     self->is_dirty |= holds_release(&self->holds, self->rows);
     self->board->holds_tree = holds_have_tree(&self->holds);
 }

@@ -35,7 +35,15 @@ is_read(const struct call *call)
 
 /* ---- answers of our own ---------------------------------------------------------------------- */
 
-/* Return true if the rows are new enough for this request. */
+/*
+ * Return true if the rows are new enough for this request, and its rights are those of these rows:
+ *
+ *     1. The link is down, and the operator revokes a key. We still admit a read with that key.
+ *     2. The read does not reach the server, and waits for the rows.
+ *     3. The link returns, with fresh rows and without the key. The read must not use them.
+ *
+ * Test: a_read_that_waits_for_the_rows_obeys_the_rights_that_come_with_them, in region_story.py.
+ */
 static bool
 may_answer(struct call *call)
 {
@@ -46,8 +54,9 @@ may_answer(struct call *call)
     const enum board_mode mode = board_mode(board, now);
     uint64_t seq = 0;
 
-    call->stale_ms = mode == IN_OUTAGE ? board_age_ms(board, now) : 0;
-    return mode != PASSES_ON &&
+    if (mode == IN_OUTAGE) /* it may end before the answer does */
+        call->stale_ms = board_age_ms(board, now);
+    return mode != PASSES_ON && call->rights_version == board->keys &&
         board->domains == board_digest(call->request->gateway->conf->s3.domains) &&
         !(consistency && strcmp(consistency, "primary") == 0) &&
         (!min_seq || (text_to_number(min_seq, &seq) && seq <= board->seq));
@@ -60,7 +69,6 @@ forget_refusal(struct call *call)
     reply_clear(&call->reply);
     call->refusal.error = S3_NO_ERROR;
     call->refusal.details.length = 0;
-    call->stale_ms = 0;
 }
 
 /* Run the operation, and keep its answer if that is a success, and the rows are still good. */
@@ -70,6 +78,7 @@ answer_here(struct call *call)
     struct request *request = call->request;
     const struct answer *answer = &request->exchange->answer;
 
+    call->stale_ms = 0;
     if (!may_answer(call))
         return false;
     s3_handle(request);
@@ -233,7 +242,7 @@ choose_route(struct call *call)
     if (!is_verified)
         treat_as_stranger(call);
     if (is_verified && call->operation->flags & IN_REGIONS &&
-        !framing_has_body(exchange->connection)) {
+        !framing_has_body(exchange->connection) && !call_header(call, REGION_HEADER)) {
         exchange->route = call->operation->flags & IS_QUICK ? &quick : &read;
         return;
     }
@@ -246,6 +255,7 @@ choose_route(struct call *call)
 static bool
 admit(struct request *request)
 {
+    const uint64_t rights_version = board_of(request)->keys;
     struct call *call = request->state;
 
     if (!call && !credential_list_is_current(request->gateway) && credential_asks_for_list(request))
@@ -253,6 +263,8 @@ admit(struct request *request)
     if (!call || !call->is_checked)
         s3_protocol.admit(request);
     call = request->state;
+    if (call && call->rights_version == 0)
+        call->rights_version = rights_version;
     if (!call || !call->is_checked)
         return false;
     choose_route(call);

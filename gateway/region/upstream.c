@@ -217,7 +217,7 @@ upstream_begin(const struct gateway *gateway, const struct upstream_request *req
     curl_easy_setopt(easy, CURLOPT_UPLOAD, (long) (request->body != NO_BODY));
     if (request->body == BODY_OF_LENGTH)
         curl_easy_setopt(easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t) request->length);
-    if (strcmp(request->method, "HEAD") == 0)
+    if (strcmp(request->method, "HEAD") == 0 && request->body == NO_BODY) /* or none is sent */
         curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
     curl_easy_setopt(easy, CURLOPT_CUSTOMREQUEST, request->method);
     curl_multi_add_handle(self->line, easy);

@@ -97,6 +97,7 @@ struct call {
     /* In a region. */
     struct passage *passage;     /* gateway/region/passage.h; or NULL */
     bool is_local, is_passed_on; /* who has answered */
+    uint64_t rights_version;     /* `keys` on the board, before the call was admitted */
     uint64_t stale_ms;           /* of our rows, during an outage; else 0 */
 };
 

@@ -8,11 +8,12 @@ import random
 import signal
 import subprocess
 import sys
+import threading
 
 import pytest
 
 from support import MIB, LeftOut, content_of, s3_api, same, until
-from support.region import Home
+from support.region import Home, damage
 from support.s3_api import ALL
 from support.site import REVISION
 
@@ -38,17 +39,6 @@ def begin_outage(region):
 
 def copy_of(region, key):
     return os.path.join(region.place, "default/buckets/photos", key)
-
-
-def damage(path, offset):
-    """Change a byte, as a failing disk does: the file keeps its time."""
-    times = os.stat(path)
-    with open(path, "r+b") as file:
-        file.seek(offset)
-        byte = file.read(1)
-        file.seek(offset)
-        file.write(bytes([byte[0] ^ 1]))
-    os.utime(path, ns=(times.st_atime_ns, times.st_mtime_ns))
 
 
 # ---- R1: local answers ---------------------------------------------------------------------------
@@ -175,6 +165,21 @@ def test_a_request_is_never_passed_on_twice(site):
     passed_on(eu, lambda: app.ask("DELETE", "/photos/a")).fails(503, "ServiceUnavailable")
 
 
+ODD_REQUESTS = [
+    ("HEAD", "/photos/other", b"body", {}), ("GET", "/photos/other", b"body", {}), ("DELETE", "/photos/none", b"body", {}),
+    ("PATCH", "/photos/other", b"body", {}), ("OPTIONS", "/photos/other", b"", {}), ("GET", "/", b"", {}),
+    ("GET", "/photos/other", b"", {"x-knarr-min-seq": "x"}), ("GET", "/photos/other", b"", {"x-knarr-consistency": "x"}),
+    ("GET", "/photos/" + 2000 * "x", b"", {}), ("GET", "/no_bucket/a", b"", {}), ("PUT", "/photos/\udcff", b"", {}),
+    ("PUT", "//a", b"", {}), ("DELETE", "/../a", b"", {}), ("POST", "/photos", b"no form", {})]
+
+
+def test_an_odd_request_gets_the_status_that_the_server_gives(site):
+    home, eu = region_with_objects(site)
+    for request in ODD_REQUESTS:
+        same(eu.client().ask(*request).status, s3_api.Client(home.s3.url, home.app_key).ask(*request).status, request)
+        eu.client().do("PUT", "/photos/next", b"on the same connection to the server")
+
+
 def test_a_region_that_is_its_own_server_ends_the_loop(site):
     home = Home(site)
     eu = home.region()
@@ -182,6 +187,8 @@ def test_a_region_that_is_its_own_server_ends_the_loop(site):
     eu.far.target_port = eu.port
     eu.far.mend()
     passed_on(eu, lambda: eu.client().ask("PUT", "/photos/a", b"x")).fails(503, "ServiceUnavailable")
+    passed_on(eu, lambda: eu.client().ask("GET", "/photos", headers={"x-knarr-consistency": "primary"})).fails(503, "ServiceUnavailable")
+    eu.client().ask("GET", "/photos", headers={"x-knarr-region": "1"}).fails(503, "ServiceUnavailable")
 
 
 # ---- R2: no way back -----------------------------------------------------------------------------
@@ -231,6 +238,27 @@ def test_a_region_never_goes_back_behind_a_read_that_it_has_passed_on(site, path
     home.s3.do("PUT", "/photos/dir/a", b"newer")
     eu.client(ALL).do("GET", path)
     same(state(eu.client()), state(home.s3))
+
+
+def test_a_late_row_does_not_bring_back_an_object_that_the_server_has_denied(site):
+    home, eu = region_with_objects(site)
+    is_caught, may_arrive = threading.Event(), threading.Event()
+
+    def delay_the_row(piece, is_outward):
+        if not is_outward and is_caught.is_set():
+            eu.link.stall()
+        elif b"NEW_ROWS" in piece and b"/photos/ghost" in piece:
+            is_caught.set()
+            may_arrive.wait()
+
+    eu.link.before_piece = delay_the_row
+    home.s3.do("PUT", "/photos/ghost", b"brief")
+    until(is_caught.is_set, "the row is on its way")
+    home.s3.do("DELETE", "/photos/ghost")
+    same(eu.client().ask("HEAD", "/photos/ghost").status, 404)
+    may_arrive.set()
+    before = len(eu.far.requests)
+    until(lambda: same(eu.client().pages("photos"), ["dir/a", "other"]) or eu.far.requests[before:], "the listing is passed on")
 
 
 def test_a_write_that_waits_for_all_backups_is_never_missed(site):
@@ -336,6 +364,25 @@ def test_a_region_follows_keys_and_policies_and_stores_no_other_secret(site):
     eu.client().send("GET", "/photos/other").fails(403, "AccessDenied")
     site.knarr("access", "revoke", "late")
     eu.client(late).ask("GET", "/photos/other").fails(403, "InvalidAccessKeyId")
+
+
+@pytest.mark.parametrize("right", ["key", "policy"])
+def test_a_read_that_waits_for_the_rows_obeys_the_rights_that_come_with_them(site, right):
+    home, eu = region_with_objects(site)
+    late = home.key("late")
+    home.s3.do("PUT", "/photos", s3_api.policy(), query={"policy": ""})
+
+    def read():
+        return eu.client(late).ask("HEAD", "/photos/other") if right == "key" else eu.client().send("HEAD", "/photos/other")
+
+    eu.locally(lambda: eu.client(late).do("HEAD", "/photos/other") and read())
+    eu.link.stall()
+    eu.far.cut()
+    home.s3.do("DELETE", "/photos", query={"policy": ""})
+    site.run("access", "revoke", "late")
+    eu.far.before_refusal = eu.link.mend
+    reply, = until(lambda: [read()][:eu.link.flows.is_set()], "a read has tried the server")
+    assert reply.status == 503 or reply.headers["x-knarr-stale-ms"], "only an outage may use the old rights"
 
 
 def test_a_region_follows_the_list_of_its_buckets(site):

@@ -14,6 +14,7 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 from services import free_ports
 from support import TIMEOUT_SECONDS, backup, s3_api, until
@@ -22,8 +23,16 @@ REQUEST_LINE = re.compile(rb"^([A-Z]+) (/\S*) HTTP/1\.1\r$", re.M)
 PROBE = ("HEAD", "/minio/health/ready")
 
 
+def damage(path, offset):
+    """Change a byte, as a failing disk does: the file keeps its time."""
+    with open(path, "r+b", buffering=0) as file:
+        times = os.stat(file.fileno())
+        os.pwrite(file.fileno(), bytes(byte ^ 1 for byte in os.pread(file.fileno(), 1, offset)), offset)
+        os.utime(file.fileno(), ns=(times.st_atime_ns, times.st_mtime_ns))
+
+
 class Line:
-    """A TCP relay to a port of this machine, which a story can stall or cut."""
+    """A TCP relay that a story can slow down, stall or cut. Its target is a port of this machine, or a function that connects."""
 
     def __init__(self, site, target_port):
         self.target_port = target_port
@@ -34,6 +43,8 @@ class Line:
         self.sockets = set()
         self.is_cut = False
         self.loses_answers = False  # a connection ends when the server begins to answer
+        self.delay_s = 0  # of each piece, and of all that waits behind it
+        self.before_piece = self.before_refusal = lambda *_: None  # for a story that must act at such a moment
         self.flows = threading.Event()
         self.flows.set()
         threading.Thread(target=self.accept, daemon=True).start()
@@ -47,19 +58,24 @@ class Line:
                 return
             try:
                 if self.is_cut:
+                    self.before_refusal()
                     raise ConnectionError
-                far = socket.create_connection(("127.0.0.1", self.target_port))
+                far = self.target_port() if callable(self.target_port) else socket.create_connection(("127.0.0.1", self.target_port))
             except OSError:
                 near.close()
                 continue
             for source, target in (near, far), (far, near):
-                source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                if source.family != socket.AF_UNIX:
+                    source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 self.sockets.add(source)
                 threading.Thread(target=self.carry, args=(source, target, source is near), daemon=True).start()
 
     def carry(self, source, target, is_outward):
         try:
             while data := source.recv(1 << 18):
+                self.before_piece(data, is_outward)
+                if self.delay_s:
+                    time.sleep(self.delay_s)
                 self.flows.wait()
                 if self.loses_answers and not is_outward:
                     break
@@ -93,6 +109,7 @@ class Line:
 
     def mend(self):
         self.is_cut = self.loses_answers = False
+        self.delay_s = 0
         self.flows.set()
 
     def close(self):
@@ -163,11 +180,11 @@ class Region:
 
 
 class Home:
-    def __init__(self, site, regions=("eu",), serve=("photos",), item=None, s3=None, top=None, **more):
+    def __init__(self, site, regions=("eu",), serve=("photos",), item=None, s3=None, top=None, others=(), **more):
         self.site = site
         self.worker_port, self.s3_port = free_ports(2)
         self.settings = {"s3_api": {"listen": "127.0.0.1:%d" % self.s3_port, **(s3 or {})}, "top": top, **more}
-        self.items = [{"name": name, "backend": "remote", "serve": list(serve), **(item or {})} for name in regions]
+        self.items = [{"name": name, "backend": "remote", "serve": list(serve), **(item or {})} for name in regions] + list(others)
         self.configure()
         self.s3 = s3_api.after(site, site.start)
         self.s3.do("PUT", "/photos", headers={"x-knarr-acks": "0"})
@@ -177,8 +194,13 @@ class Home:
         s3_api.configure(self.site, items=self.items, knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % self.worker_port},
                          **self.settings)
 
+    def run(self, *words):
+        return self.site.run(*words)
+
     def key(self, name, *words, bucket="photos"):
-        said = dict(line.split("=") for line in self.site.knarr("access", "add", name, "--bucket", bucket, *words).split())
+        done = self.run("access", "add", name, "--bucket", bucket, *words)
+        assert done.returncode == 0, done.stderr
+        said = dict(line.split("=") for line in done.stdout.decode().split())
         return {"access_key": said["AWS_ACCESS_KEY_ID"], "secret_key": said["AWS_SECRET_ACCESS_KEY"]}
 
     def region(self, name="eu", **more):
