@@ -40,7 +40,7 @@ only_the_buckets_and_their_settings_are_served(void)
         "/default/buckets/photos2", "/default/buckets/photo/a", "/default/buckets/.uploads/photos",
         "/default2/buckets/photos", "/other/buckets/photos", "/default/resources/photos",
         "/knarr.gateway/buckets/settings/other", "/knarr.gateway/buckets/settings/photos/a",
-        KEY_LIST_PATH };
+        (KEY_LIST_PATH) };
     struct parsed parsed = parse(S3_API, REGION);
     const struct served region = served_by(parsed.conf, parsed.conf->backups);
 
