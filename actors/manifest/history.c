@@ -300,6 +300,9 @@ history_ends_month(struct manifest *manifest, const struct message_item *point)
  *
  * Test: a_month_that_has_ended_late_is_offered_all_the_time, in query_test.c.
  *
+ * After such a lag, an earlier point of that month is old by the calendar, too, and still whole.
+ * Test: a_point_before_a_late_month_is_offered_while_it_is_kept, in query_test.c.
+ *
  * A month's end stays one when keep_days is raised. Test: more_days_hide_no_month, in months_story.py.
  */
 bool

@@ -524,6 +524,33 @@ a_month_that_has_ended_late_is_offered_all_the_time(void)
     history_page_fini(&page);
 }
 
+/*
+ * A backup has lagged over the month's end, so the point at 100 has ended late, although the one at 102
+ * has turned out to be the month's last. Until then, it is the best answer.
+ */
+static void
+a_point_before_a_late_month_is_offered_while_it_is_kept(void)
+{
+    const struct history_query query = { "/", .at_ns = 102 * STEP_NS - 1 };
+    struct history_page page = {};
+
+    begin();
+    put_point(50, 51, DAY_NS);
+    put_point(100, 101, 5 * DAY_NS);
+    put_point(102, 103, 5 * DAY_NS);
+    manifest.head = (struct message_segment){ .series = 1,
+        .keep_days = 3,
+        .keep_months = 12,
+        .complete_ns = 102 * STEP_NS,
+        .clock_ns = 400 * STEP_NS,
+        .use_ns = 6 * DAY_NS,
+        .point_arrival = 400,
+        .point_ns = 400 * STEP_NS };
+    history_page(&history, &query, &page);
+    check(past_month_ns(&page, 1, &query) == 100 * STEP_NS);
+    history_page_fini(&page);
+}
+
 /* The point at 102 is in the month of the one at 110, and no expiry has removed it yet. */
 static void
 a_day_of_a_former_primary_is_no_month_and_hides_none(void)
@@ -549,6 +576,8 @@ a_day_of_a_former_primary_is_no_month_and_hides_none(void)
 }
 
 static const struct test tests[] = {
+    { "a point before a late month is offered while it is kept",
+        a_point_before_a_late_month_is_offered_while_it_is_kept },
     { "a day of a former primary is no month, and hides none",
         a_day_of_a_former_primary_is_no_month_and_hides_none },
     { "a month that has ended late is offered all the time",
