@@ -150,6 +150,13 @@ struct point_candidate {
     uint64_t position, mac, folder_ns, first_copy_ns; /* as in OFFERED */
 };
 
+/* A point of the history that somebody has asked for with --consistent. */
+struct read_point {
+    uint64_t arrival, until_ms;
+};
+
+enum { READ_POINTS = 16, READ_POINT_MS = 3600 * 1000 };
+
 struct recovery_point {
     struct bytes candidates; /* for the next recovery point, oldest first */
     struct point_candidate
@@ -167,6 +174,7 @@ struct recovery_point {
     struct message_segment saved;  /* the last durable head */
     bool is_reached, is_saved;     /* this session has reached a point; that point is durable */
     bool lacks_room; /* the place has run out of space since the last recovery point */
+    struct read_point read[READ_POINTS];
 };
 
 /* The removal of old versions (versions/versions.h). A review decides whether one of them goes. */

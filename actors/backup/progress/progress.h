@@ -41,6 +41,12 @@ bool point_after_jobs(struct backup *, struct message_segment *);
 bool point_has_news(const struct backup *); /* the head's point differs from the durable one */
 void point_note_saved(struct backup *);     /* the head is durable */
 bool point_has_passed(const struct backup *, uint64_t seq); /* durably, and in this session */
+/* Note that a reader has chosen this point of the history. It counts as read for the next hour. */
+void point_note_read(struct backup *, uint64_t arrival);
+bool point_is_read(const struct backup *, uint64_t arrival);
+/* Return the time of use until which a kept point stays for its reader; or 0. */
+uint64_t point_read_until_ns(const struct backup *, const struct retention *,
+    const struct message_item *point);
 void point_note_full(struct backup *, uint64_t wanted_bytes);
 void point_give_up(struct backup *);         /* call before content that the point needs is lost */
 void point_drop_candidates(struct backup *); /* only a later state can become the point */

@@ -28,6 +28,8 @@
  */
 #include "actors/backup/progress/progress.h"
 
+#include "base/clock.h"
+
 #include <sys/param.h>
 
 enum {
@@ -445,4 +447,44 @@ point_note_row(struct backup *self, const struct item *old, const struct item *n
         return;
     if (precedes_point && !fits_point)
         point_give_up(self);
+}
+
+/* ---- readers -------------------------------------------------------------------------------- */
+
+/*
+ * A reader asks many questions about one point, so thinning must spare that point. Otherwise:
+ *
+ *     1. `get -r --at now --consistent` chooses the point in force.
+ *     2. The next point follows within the same second, so we do not keep the chosen one.
+ *     3. The command's next question finds only an earlier point, and it fails.
+ *
+ * Test: a_point_stays_while_somebody_reads_it, in backup_months_test.c.
+ */
+void
+point_note_read(struct backup *self, uint64_t arrival)
+{
+    struct read_point *all = self->point.read, *slot = all;
+
+    for (size_t i = 0; i < READ_POINTS && slot->arrival != arrival; i++)
+        if (all[i].arrival == arrival || all[i].until_ms < slot->until_ms)
+            slot = &all[i];
+    *slot = (struct read_point){ arrival, clock_ms() + READ_POINT_MS };
+}
+
+bool
+point_is_read(const struct backup *self, uint64_t arrival)
+{
+    for (size_t i = 0; i < READ_POINTS; i++)
+        if (self->point.read[i].arrival == arrival)
+            return clock_ms() < self->point.read[i].until_ms;
+    return false;
+}
+
+uint64_t
+point_read_until_ns(const struct backup *self, const struct retention *r,
+    const struct message_item *point)
+{
+    return !r->is_full && point_is_read(self, point->arrival)
+        ? MIN(r->now_ns + HOUR_NS, thinning_retention_end_ns(r, point->end_use_ns))
+        : 0;
 }

@@ -7,6 +7,7 @@
 #include "actors/backup/requests/requests.h"
 
 #include "actors/backup/claim/claim.h"
+#include "actors/backup/progress/progress.h"
 #include "actors/manifest/query.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
@@ -129,6 +130,8 @@ answer_listing(struct backup *self, struct fiber *fiber, const struct history *h
     struct history_page page = { .end = NULL };
 
     history_page(history, &query, &page);
+    if (m->is_consistent && page.span.point.arrival > 0)
+        point_note_read(self, page.span.point.arrival);
     if (self->args.frozen && query.rows == ROWS_ALL)
         frozen_check_changes(self, fiber, &page.rows);
     pack_page(self, &head, &page, body);

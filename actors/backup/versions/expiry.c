@@ -145,7 +145,8 @@ disposal_of(struct backup *self, const struct item *prior, bool is_last_resort)
 static uint64_t
 review_point(struct backup *self, const struct retention *r, const struct item *point)
 {
-    uint64_t until_ns = thinning_of_point(r, point->row.period_ns, point->row.end_use_ns);
+    uint64_t until_ns = MAX(thinning_of_point(r, point->row.period_ns, point->row.end_use_ns),
+        point_read_until_ns(self, r, &point->row));
 
     if (until_ns <= r->now_ns)
         until_ns = months_keep_until_ns(self, r, &point->row);

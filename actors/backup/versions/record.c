@@ -431,7 +431,7 @@ record_recognize(struct job *job, const struct entry *entry, struct copy *found)
 
 /*
  * Keep the point that was in force so far, unless the retention is zero, or no second has ended
- * since it began. The last point before an outage tells when the outage began, so it gets its first
+ * since it began and nobody reads it. The last point before an outage tells when the outage began, so it gets its first
  * hour in any case.
  */
 static void
@@ -444,7 +444,9 @@ end_point(struct backup *self)
 
     history_point_path(head->point_arrival, path);
     point = item_kept_point(head, path, now_ns, thinning_period_ns(head->point_use_ns, now_ns));
-    if (backup_keeps_versions(self) && (point.row.period_ns > 0 || !self->point.is_saved))
+    if (backup_keeps_versions(self) &&
+        (point.row.period_ns > 0 || !self->point.is_saved ||
+            point_is_read(self, head->point_arrival)))
         manifest_put_now(&self->manifest, &point, 0);
 }
 

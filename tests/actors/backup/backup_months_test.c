@@ -315,7 +315,55 @@ a_note_that_has_lost_its_time_ends_no_version(void)
     end_backup();
 }
 
+/* Ask as `ls --at TIME --consistent` does. */
+static void
+read_point_at(uint64_t at_ns)
+{
+    struct bytes question = {};
+
+    message_append(
+        &(struct message){ .tag = LIST_PAST,
+            .list_past = { .path = view_of("/a"), .at_ns = at_ns, .is_consistent = true } },
+        &question);
+    send_to_backup((struct message){ .tag = ACCESS,
+                       .access = { .kind = ACCESS_HISTORY, .path = view_of("/") } },
+        bytes_view(&question));
+    for (reported.was_accessed = false; !reported.was_accessed;)
+        receive_report();
+    check(reported.access == DONE);
+    bytes_free(&question);
+}
+
+/* All changes come within one second, so only the reader keeps the point with "e". */
+static void
+a_point_stays_while_somebody_reads_it(void)
+{
+    uint64_t chosen_ns = 0;
+
+    begin();
+    for (char content[] = "a"; *content <= 'j'; content[0]++) {
+        change("/a", content);
+        pass(0);
+        if (*content == 'e') {
+            chosen_ns = now_ns;
+            read_point_at(chosen_ns);
+        }
+        now_ns += SECOND_NS / 100;
+    }
+    for (int i = 0; i < 4; i++) {
+        skipped_ns += HOUR_NS * 2 / 3;
+        pass(HOUR_NS * 2 / 3);
+        read_point_at(chosen_ns);
+    }
+    check(keeps("a b e g h i old"));
+    skipped_ns += HOUR_NS;
+    pass_days(1);
+    check(keeps("a b g h i old"));
+    end_backup();
+}
+
 static const struct test tests[] = {
+    { "a point stays while somebody reads it", a_point_stays_while_somebody_reads_it },
     { "a file that can never fit costs no month", a_file_that_can_never_fit_costs_no_month },
     { "a file that can never fit does not cost the last point",
         a_file_that_can_never_fit_does_not_cost_the_last_point },
