@@ -67,6 +67,7 @@ send_read(struct get *self)
             .stale_ms = self->options->stale_ms,
             .min_seq = self->options->min_seq,
             .verifies = self->options->verifies,
+            .may_restart = self->may_restart,
         },
     };
     if (self->row.length > 0)
@@ -246,15 +247,25 @@ get_range(struct get self, uint64_t offset, uint64_t length, struct knarr_result
 }
 
 enum knarr_outcome
+earlier_get_present(struct knarr *session, const char *uri, enum earlier_use use, uint64_t offset,
+    uint64_t length, bool (*take)(void *context, const void *bytes, size_t length, uint64_t size),
+    void *context, const struct knarr_read_options *options, struct knarr_result *result)
+{
+    static const struct knarr_read_options as_configured = { .consistency = KNARR_CONFIGURED };
+
+    return get_range((struct get){ session, .uri = uri, .may_restart = use == EARLIER_DRAFT,
+                         .take = take, .context = context,
+                         .options = options ? options : &as_configured },
+        offset, length, result);
+}
+
+enum knarr_outcome
 knarr_get(struct knarr *session, const char *uri, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     const struct knarr_read_options *options, struct knarr_result *result)
 {
-    static const struct knarr_read_options as_configured = { .consistency = KNARR_CONFIGURED };
-
-    return get_range((struct get){ session, .uri = uri, .take = take, .context = context,
-                         .options = options ? options : &as_configured },
-        offset, length, result);
+    return earlier_get_present(session, uri, EARLIER_STREAM, offset, length, take, context, options,
+        result);
 }
 
 enum knarr_outcome

@@ -257,7 +257,7 @@ struct read {
     struct source_receipt receipt;
     struct reading reading;
     uint64_t client;
-    bool as_stored;
+    bool as_stored, may_restart;
     char path[];
 };
 
@@ -301,7 +301,8 @@ read_file(struct reader *self, struct fiber *fiber, struct read *read, struct re
         return REFUSED;
     if (read->options.choice == READ_VERIFIED)
         return transfers_read(&self->transfers, &self->sources, fiber,
-            (struct transfer_piece){ read->client, read->options, &read->reading, &read->receipt },
+            (struct transfer_piece){ read->client, read->may_restart, read->options, &read->reading,
+                &read->receipt },
             report);
     return source_read(&self->sources, fiber, &read->options, &read->reading, &read->receipt,
         report);
@@ -344,6 +345,7 @@ begin_read(struct reader *self, const struct message_read_request *m)
 
     read->request = m->request;
     read->client = m->client;
+    read->may_restart = m->may_restart;
     read->as_stored = m->as_stored;
     read->sender = m->kind == READER_READ ? "router" : "journal";
     read->options = (struct source_options){ .choice = choice_of(m),

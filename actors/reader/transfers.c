@@ -109,7 +109,7 @@ transfer_read(struct transfer *self, struct sources *sources, struct fiber *fibe
         transfer_reset(self);
     const bool is_next = reading->offset == self->hashed;
 
-    piece.options.is_hashed = is_next && !self->has_failed;
+    piece.options.is_hashed = piece.may_restart && is_next && !self->has_failed;
     const enum outcome outcome =
         source_read(sources, fiber, &piece.options, reading, piece.receipt, report);
 

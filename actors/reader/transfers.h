@@ -4,10 +4,10 @@
  * transfers - hashes a placeholder's content on its way to a client, so that it leaves a bucket or a
  * worker only once.
  *
- * This is for READs with `verifies`, whose client can begin again. A *transfer* is one
- * client's pieces of one file, in order from the first byte. They need no verification of their
- * copy, because the last piece leaves only if all of them together have the row's hash. If they do
- * not, the client's next attempt gets only verified copies, like any piece outside a transfer.
+ * This is for READs with `verifies`. A *transfer* is one client's pieces of one file, in order from
+ * the first byte. The last piece leaves only if all of them together have the row's hash. So if the
+ * client can begin again, its first attempt needs no verification of the copy. Any other piece comes
+ * from a verified copy, because the reader of a stream cannot give wrong bytes back.
  *
  * The verifier's own hash of each copy would not be enough:
  *
@@ -27,9 +27,10 @@ struct transfers {
 
 void transfers_fini(struct transfers *); /* after the end of all jobs */
 
-/* One READ. The fields after `client` are the arguments of source_read(). */
+/* One READ. The fields after `may_restart` are the arguments of source_read(). */
 struct transfer_piece {
-    uint64_t client; /* as in READ_REQUEST */
+    uint64_t client;  /* as in READ_REQUEST */
+    bool may_restart; /* likewise */
     struct source_options options;
     struct reading *reading;
     struct source_receipt *receipt;

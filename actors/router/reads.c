@@ -138,6 +138,7 @@ read_by_reader(struct request *r)
                 .limit = r->read.length,
                 .shows_damage = r->read.shows_damage,
                 .verifies = r->read.verifies,
+                .may_restart = r->read.may_restart,
                 .asks_backups = r->read.asks_backups,
                 .version = r->read.version,
                 .stale_ms = r->read.stale_ms,
@@ -232,6 +233,7 @@ read_begin(struct request *r, const struct message_read *m)
     r->read.asks_backups = r->router->conf->has_read_backups && m->consistency < PRIMARY_ONLY;
     r->read.shows_damage = m->consistency == UNCHECKED;
     r->read.verifies = m->verifies && !r->read.shows_damage && m->length > 0;
+    r->read.may_restart = m->may_restart;
     if (needs_reader(r))
         read_by_reader(r);
     else

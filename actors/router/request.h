@@ -105,7 +105,7 @@ struct read_args {
     uint64_t version;                /* that the client expects; or 0 */
     uint64_t stale_ms;               /* as in ROUTE */
     bool asks_backups, shows_damage; /* as in READ_REQUEST */
-    bool verifies;
+    bool verifies, may_restart;
 };
 
 /* named_reads.c: a question to the backup that the client names. */

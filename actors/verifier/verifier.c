@@ -405,7 +405,7 @@ handle_new(struct verifier *verifier, unsigned b)
     self->form = form; /* the handle holds the keys */
     self->is_bucket = backup->bucket != NULL;
     self->verified.is_near = place_kind(backup->kind)->traits & HAS_NO_NETWORK;
-    self->route.is_far = !self->verified.is_near;
+    self->route.is_far = self->verified.has_spools = !self->verified.is_near;
     self->jobs = (struct fibers){ .owner = self, .limit = JOBS_MAX };
     self->verifications = (struct fibers){ .owner = self, .limit = VERIFICATIONS_MAX };
     self->browses = (struct fibers){ .owner = self, .limit = BROWSES_MAX };
@@ -605,6 +605,7 @@ verifier_after_batch(void *arg)
         fibers_resume(&handle->jobs);
         if (fibers_resume(&handle->verifications) || handle->jobs.paused)
             host_wake_at(self->host, 0);
+        host_wake_at(self->host, verified_copies_close_idle(&handle->verified));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "backends/place/verification.h"
 
+#include "backends/place/spool.h"
 #include "backends/request.h"
 #include "base/clock.h"
 #include "base/health/remedy.h"
@@ -17,6 +18,7 @@ void
 verification_fini(struct verification *self)
 {
     content_hash_free(&self->hash);
+    spool_close(&self->spool);
     self->entry = (struct entry){ .version = 0 };
     self->hashed = 0;
 }
@@ -35,6 +37,7 @@ verification_add(struct verification *self, const struct reading *reading)
         return;
     fresh = (struct view){ (char *) reading->into + known, (size_t) (reading->got - known) };
     content_hash_add(self->hash, fresh.at, fresh.length);
+    spool_write(&self->spool, self->hashed, fresh.at, fresh.length);
     self->hashed += fresh.length;
 }
 

@@ -27,6 +27,7 @@ struct verification {
     struct entry entry; /* of the copy; valid from the first byte on */
     uint64_t hashed;    /* bytes */
     struct content_hash *hash;
+    struct spool *spool; /* you may open one before the first byte: it gets all hashed bytes */
 };
 
 void verification_fini(struct verification *); /* a new verification of the same path may follow */

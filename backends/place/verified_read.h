@@ -14,6 +14,9 @@
  *
  * A copy with another time than recorded, or that was wrong before, is always verified first. A
  * copy that was right before is hashed on the way, unless a new verification is cheap.
+ *
+ * With `has_spools`, a copy that is verified first waits in a spool (backends/place/spool.h), from
+ * which its pieces then come. So a new verification is cheap for each download, too.
  */
 
 #include "backends/backend.h"
@@ -27,10 +30,13 @@ struct verified_copy;
 struct verified_copies {
     struct verified_copy *copies; /* the least recently used first */
     size_t count;
-    bool is_near; /* set by the owner: the place is a disk or memory of this machine */
+    bool is_near;    /* set by the owner: the place is a disk or memory of this machine */
+    bool has_spools; /* likewise: it calls verified_copies_close_idle() */
 };
 
 void verified_copies_fini(struct verified_copies *); /* after the end of all jobs */
+/* Close the spools that nobody reads. Returns the next due time; or UINT64_MAX. */
+uint64_t verified_copies_close_idle(struct verified_copies *);
 
 /*
  * Like blocking_read(), from a job on a fiber. If the reading already has `got` bytes, they are not

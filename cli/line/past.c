@@ -542,7 +542,8 @@ struct download {
 static void
 read_present(const struct download *self)
 {
-    knarr_get(self->knarr, self->uri, self->offset, self->length, self->take, self->context,
+    earlier_get_present(self->knarr, self->uri, self->use, self->offset, self->length, self->take,
+        self->context,
         &(struct knarr_read_options){ KNARR_PRIMARY, .verifies = true,
             .version = self->present.version },
         self->result);
@@ -555,25 +556,19 @@ has_no_bytes(const struct knarr_result *result)
     return result->outcome != KNARR_DONE && !*result->source;
 }
 
-/*
- * Read from the primary if its file has that content. A placeholder may stand for a far copy that is
- * verified only on its way, so a stream tries it last.
- */
+/* Read from the primary if its file has that content. */
 static bool
 read_version_of(void *context, const struct earlier_entry *found)
 {
     const struct download *self = context;
-    const bool is_present_last = self->use == EARLIER_STREAM && self->present.is_placeholder;
 
     if (!found->exists || found->entry.is_directory)
         return true;
-    if (found->has_hash && !is_present_last)
+    if (found->has_hash)
         read_present(self);
     if (has_no_bytes(self->result))
         earlier_get(self->knarr, found, past.time.backup, self->use, self->offset, self->length,
             self->take, self->context, self->result);
-    if (found->has_hash && is_present_last && has_no_bytes(self->result))
-        read_present(self);
     return true;
 }
 
@@ -591,7 +586,8 @@ past_get(struct knarr *knarr, const char *uri, enum earlier_use use, uint64_t of
     struct knarr_result listed;
 
     if (past.time.at_ns == 0)
-        return knarr_get(knarr, uri, offset, length, take, context, read_options, result);
+        return earlier_get_present(knarr, uri, use, offset, length, take, context, read_options,
+            result);
     if (!find_path(uri, path, result))
         return result->outcome;
     /* Only a read of the whole file verifies the primary's bytes by their hash. */

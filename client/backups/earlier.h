@@ -147,5 +147,10 @@ enum knarr_outcome earlier_get(struct knarr *, const struct earlier_entry *, con
     enum earlier_use, uint64_t offset, uint64_t length,
     bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
     struct knarr_result *);
+/* Read the present version. With EARLIER_STREAM, this is knarr_get(). */
+enum knarr_outcome earlier_get_present(struct knarr *, const char *uri, enum earlier_use,
+    uint64_t offset, uint64_t length,
+    bool (*take)(void *context, const void *bytes, size_t length, uint64_t size), void *context,
+    const struct knarr_read_options *, struct knarr_result *);
 
 #endif

@@ -85,11 +85,9 @@ fetch(struct local_target *self, struct knarr *knarr, const char *uri, uint64_t 
 {
     const struct past_reader *past = self->frontend->past;
 
-    if (past)
-        past->get(knarr, uri, self->stream ? EARLIER_STREAM : EARLIER_DRAFT, offset, length, take,
-            self, read_options, result);
-    else
-        knarr_get(knarr, uri, offset, length, take, self, read_options, result);
+    (past ? past->get : earlier_get_present)(knarr, uri,
+        self->stream ? EARLIER_STREAM : EARLIER_DRAFT, offset, length, take, self, read_options,
+        result);
 }
 
 /* ---- streams ----------------------------------------------------------------------------- */

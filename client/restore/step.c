@@ -182,8 +182,8 @@ step_read(struct step *self, uint64_t offset, uint64_t length,
     if (self->earlier)
         earlier_get(self->rollback.reader, self->earlier, self->rollback.time.backup, EARLIER_DRAFT,
             offset, length, take, context, &self->result);
-    else if (knarr_get(connection_for_uris(self), self->uri, offset, length, take, context, &fresh,
-                 &self->result) == KNARR_DONE)
+    else if (earlier_get_present(connection_for_uris(self), self->uri, EARLIER_DRAFT, offset,
+                 length, take, context, &fresh, &self->result) == KNARR_DONE)
         check_primary_again(self);
     self->is_unreadable = self->result.outcome != KNARR_DONE;
     return !self->is_unreadable;

@@ -13,8 +13,8 @@
  */
 #include "actors/verifier/past/histories.h"
 
-#include "actors/encryption/spool.h"
 #include "actors/reader/content.h"
+#include "backends/place/spool.h"
 #include "backends/place/verified_read.h"
 #include "backends/request.h"
 #include "base/clock.h"
@@ -23,8 +23,6 @@
 #include <utlist.h>
 
 enum { DOWNLOADS_MAX = 64 };
-
-constexpr uint64_t SPOOL_IDLE_MS = 60000; /* a client does not say that it has given up */
 
 /* What we ask the backups for, in this order. */
 enum question {

@@ -8,9 +8,11 @@ import shutil
 import socket
 import threading
 
+import msgpack
 import pytest
+import zmq
 
-from support import MIB, backup, content_of, needs_root, same, tree, until
+from support import MIB, TIMEOUT_SECONDS, backup, content_of, needs_root, same, tree, until
 from support.buckets import store
 from support.costs import Meter
 from support.encryption import configure
@@ -19,6 +21,7 @@ from support.placeholders import photo
 from support.trees import URI, make
 from support.versions import moment, now
 from support.workers import FAR, Worker
+from support.zmtp import next_answer
 
 # Below one piece, encrypted as a whole, and encrypted in segments.
 FILES = {**{"small/%d.jpg" % n: photo(n, 300_000) for n in range(5)},
@@ -193,6 +196,19 @@ def test_a_stream_of_a_version_has_the_good_copy_at_once(site, case):
     assert (done.returncode, done.stdout == FILM[:size]) == (0, True), done.stderr
 
 
+@pytest.mark.parametrize("case", ("first read", "damaged after a read", "no temporary directory"))
+def test_a_stream_of_a_placeholder_has_the_good_copy_at_once(site, case):
+    if case == "no temporary directory":
+        site.server_environment["TMPDIR"] = site.path("absent")
+    two_workers(site)
+    lose_film(site, as_version=False)
+    if case == "damaged after a read":
+        assert site.run("cat", URI + "/film.mp4").stdout == FILM
+    forge(copy_of_film(site, "far"), 5)
+    done = site.run("cat", URI + "/film.mp4")
+    assert (done.returncode, done.stdout == FILM) == (0, True), done.stderr
+
+
 def spools(site):
     """Return the server's open files in its temporary directory."""
     found = []
@@ -202,14 +218,15 @@ def spools(site):
     return found
 
 
+@pytest.mark.parametrize("as_version", (False, True))
 @pytest.mark.parametrize("encrypts", (False, True))
-def test_a_stream_of_a_version_is_downloaded_once_and_leaves_no_plain_text(site, request, encrypts):
+def test_a_stream_is_downloaded_once_and_leaves_no_plain_text(site, request, encrypts, as_version):
     needs_root()  # the server hides its open files
     film = FILES["film.mp4"]
     os.mkdir(site.path("temporary"))
     site.server_environment["TMPDIR"] = site.path("temporary")
     with far_backup(site, request, "worker", encrypts) as sent:
-        options = ["--at", moment(site), "--from", "far"]
+        options = ["--at", moment(site), "--from", "far"] if as_version else []
         before = sent()
         reading = site.start_client("cat", URI + "/film.mp4", *options)
         begin = reading.stdout.read(10)  # the full pipe now holds the command at its first pieces
@@ -228,17 +245,27 @@ def test_no_file_is_complete_if_all_copies_are_wrong(site, as_version):
         forge(copy_of_film(site, place), 5)
     for _ in range(2):
         done = site.run("cat", URI + "/film.mp4", *options)
-        assert done.returncode != 0 and len(done.stdout) < (1 if as_version else len(FILM))
+        assert done.returncode != 0 and not done.stdout
 
 
 def test_a_wrong_beginning_is_not_completed_from_another_backup(site):
     two_workers(site)
     lose_film(site, as_version=False)
     forge(copy_of_film(site, "far"), 5)
-    reading = site.start_client("cat", URI + "/film.mp4")
-    begin = reading.stdout.read(10)  # the full pipe now holds the command at its first piece
-    assert begin != FILM[:10], "the scene broke: the first piece has not come from the forged copy"
-    os.remove(copy_of_film(site, "far"))
-    rest = reading.stdout.read()
-    assert reading.wait() != 0 and len(begin + rest) < len(FILM)
+    with zmq.Context() as context, context.socket(zmq.DEALER) as client:
+        def read(piece):
+            """Read as `get` does, with `verifies` and `may_restart`."""
+            client.send(msgpack.packb(["READ", 1 + piece, URI + "/film.mp4", piece * MIB, MIB, 0, 0, 0, 0, 1, 1]))
+            answer, *body = next_answer(client)
+            return msgpack.unpackb(answer)[0], b"".join(body)
+
+        client.linger, client.rcvtimeo = 0, 1000 * TIMEOUT_SECONDS
+        client.connect(site.endpoint())
+        client.send(msgpack.packb(["GREET", 1, "story", "", ""]))
+        client.recv()
+        tag, first = read(0)
+        assert tag == "CONTENT" and first != FILM[:MIB], "the scene broke: the first piece has not come from the forged copy"
+        os.remove(copy_of_film(site, "far"))
+        assert read(1) == ("CONTENT", FILM[MIB:2 * MIB])
+        same(read(2)[0], "ANSWER")
     assert site.run("cat", URI + "/film.mp4").stdout == FILM

@@ -1,5 +1,6 @@
-#include "actors/encryption/spool.h"
+#include "backends/place/spool.h"
 
+#include "base/cleanup.h"
 #include "base/crypto/cipher.h"
 #include "base/disk.h"
 #include "base/memory.h"
@@ -8,6 +9,7 @@
 #include <errno.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct spool {
     int fd;
@@ -51,14 +53,16 @@ spool_close(struct spool **spool)
 }
 
 void
-spool_write(struct spool **spool, uint64_t offset, void *bytes, size_t length)
+spool_write(struct spool **spool, uint64_t offset, const void *bytes, size_t length)
 {
     const struct spool *self = *spool;
 
-    if (!self)
+    if (!self || length == 0)
         return;
-    cipher_decrypt_some(&self->key, offset, bytes, length);
-    if (disk_write_all(self->fd, bytes, length, (off_t) offset) != 0)
+    AUTO_FREE char *encrypted = memcpy(memory_resize(nullptr, length), bytes, length);
+
+    cipher_decrypt_some(&self->key, offset, encrypted, length);
+    if (disk_write_all(self->fd, encrypted, length, (off_t) offset) != 0)
         spool_close(spool);
 }
 
@@ -67,10 +71,15 @@ spool_read(struct spool **spool, uint64_t offset, void *into, size_t length)
 {
     const struct spool *self = *spool;
 
-    if (!self || disk_read_all(self->fd, into, length, (off_t) offset) != (ssize_t) length) {
+    if (!self)
+        return false;
+    AUTO_FREE char *bytes = memory_resize(nullptr, 1 + length);
+
+    if (disk_read_all(self->fd, bytes, length, (off_t) offset) != (ssize_t) length) {
         spool_close(spool);
         return false;
     }
-    cipher_decrypt_some(&self->key, offset, into, length);
+    cipher_decrypt_some(&self->key, offset, bytes, length);
+    memcpy(into, bytes, length);
     return true;
 }
