@@ -229,8 +229,8 @@ read_verified(struct verified_copies *self, struct blocking place, struct readin
     if (wanted->size <= SMALL_BYTES || (reading->offset == 0 && reading->length >= wanted->size))
         return read_and_verify(place, reading, wanted, report);
     copy = find_copy(self, reading->path, wanted->hash);
-    if (reading->offset > 0 &&
-        read_spool(copy, reading)) /* else see that the copy is still there */
+    /* A first piece also reads the place, because its reader may rely on the copy being there. */
+    if (reading->offset > 0 && read_spool(copy, reading))
         return DONE;
     turn.has_come = !copy->turns;
     DL_APPEND(copy->turns, &turn);
