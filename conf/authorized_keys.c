@@ -92,6 +92,7 @@ add(struct authorized_keys *self, const struct authorized_keys *before, char *fi
     struct stat found;
     bool is_key;
 
+    errno = 0;
     /* Follow links, because each file of a Kubernetes secret is one. */
     is_key = stat(file, &found) == 0 && S_ISREG(found.st_mode);
     if (is_key && is_unchanged(known, &found) && !known->expires_s)
@@ -99,6 +100,7 @@ add(struct authorized_keys *self, const struct authorized_keys *before, char *fi
     else
         is_key = is_key && load(&key);
     if (!is_key) {
+        self->has_unread_file |= errno != 0 && errno != ENOENT;
         free(file);
         return;
     }
@@ -201,6 +203,16 @@ authorized_keys_next_file(const char *directory, const char *backup)
         file = memory_print("%s/%s..%u", directory, backup, i);
     }
     return file;
+}
+
+/* Without the server's own key, the directory is away, or is being replaced. */
+bool
+authorized_keys_are_complete(const struct authorized_keys *self)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (!*self->keys[i].backup)
+            return self->error == 0 && !self->has_unread_file;
+    return false;
 }
 
 void

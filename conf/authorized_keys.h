@@ -51,6 +51,7 @@ struct authorized_keys {
     struct authorized_key *keys; /* sorted by file */
     size_t count;
     int error; /* not 0: the listing has failed with this errno, so keys may be missing */
+    bool has_unread_file; /* which may hold a key */
 };
 
 /*
@@ -69,6 +70,8 @@ enum outcome authorized_keys_check(const struct authorized_keys *, const char *d
     struct report *);
 bool authorized_keys_has(const struct authorized_keys *,
     const char *text); /* a public key in Z85 */
+/* Return true if every file could be read, so that a key which is missing has really been removed. */
+bool authorized_keys_are_complete(const struct authorized_keys *);
 void authorized_keys_clear(struct authorized_keys *);
 
 /* Return the path for a further key of the backup, on the heap. */

@@ -176,13 +176,13 @@ curve_is_revoked(const char *user_id)
 
 /*
  * libzmq sends the authentication requests of all sockets to one address in the process. So one
- * thread serves all sockets. A socket's ZAP domain holds the way to refuse and the
- * key directory. Status 400 is sent to the peer, because clients need the reason. Status 300 closes
- * the connection silently.
+ * thread serves all sockets. A socket's ZAP domain holds the kind of its peers and the key
+ * directory. Status 400 is sent to the peer, and status 300 tells it nothing. A region stops serving
+ * after a 400, so a worker gets that only if its key is certainly gone.
  */
 enum {
-    EXPLAINS = 't',
-    SILENT = 's',
+    CLIENTS = 't',
+    WORKERS = 's',
     NODES = 'n' /* the cluster's public key precedes the directory */
 };
 
@@ -281,13 +281,15 @@ answer(zsock_t *zap, zhashx_t *key_lists)
             *domain == NODES && memcmp(peer_key, domain + KIND_BYTES, KEY_LETTERS) == 0;
 
         is_allowed =
-            is_node || (*directory && admit(key_lists, directory, peer_key, *domain == EXPLAINS));
+            is_node || (*directory && admit(key_lists, directory, peer_key, *domain == CLIENTS));
         snprintf(user_id, sizeof user_id, "%s%s", *domain == NODES ? curve_node_id() : "",
             is_node ? "" : peer_key);
-        is_allowed |= *domain == EXPLAINS && streq(peer_key, gateway_key.public);
+        is_allowed |= *domain == CLIENTS && streq(peer_key, gateway_key.public);
     }
     if (!is_allowed) {
-        status = *domain == SILENT ? "300" : "400";
+        const struct authorized_keys *keys = zhashx_lookup(key_lists, directory);
+
+        status = *domain != WORKERS || (keys && authorized_keys_are_complete(keys)) ? "400" : "300";
         log_refused(*domain == NODES ? "" : directory, host_unmapped(address));
     }
     zsock_send(zap, "ssssss", "1.0", number, status, is_allowed ? "OK" : "No access",
@@ -345,7 +347,7 @@ hold_authenticator(zsock_t *pipe, void *arg)
 }
 
 enum outcome
-curve_authenticate(zsock_t *socket, const char *directory, bool is_silent, zactor_t **zap,
+curve_authenticate(zsock_t *socket, const char *directory, bool is_for_workers, zactor_t **zap,
     struct report *report)
 {
     zcert_t *own = curve_load(directory, report);
@@ -364,12 +366,12 @@ curve_authenticate(zsock_t *socket, const char *directory, bool is_silent, zacto
     log_duplicates(&keys);
     authorized_keys_clear(&keys);
     zcert_apply(own, socket);
-    if (!is_silent && zmq_curve_keypair(gateway_key.public, gateway_key.secret) == 0)
+    if (!is_for_workers && zmq_curve_keypair(gateway_key.public, gateway_key.secret) == 0)
         strcpy(gateway_key.server, zcert_public_txt(own));
     zcert_destroy(&own);
     *zap = zactor_new(hold_authenticator, NULL);
     assert(*zap);
-    snprintf(domain, sizeof domain, "%c%s", is_silent ? SILENT : EXPLAINS, directory);
+    snprintf(domain, sizeof domain, "%c%s", is_for_workers ? WORKERS : CLIENTS, directory);
     zsock_set_zap_domain(socket, domain);
     zsock_set_curve_server(socket, 1);
     return DONE;

@@ -28,10 +28,10 @@ zcert_t *curve_load(const char *directory, struct report *);
 
 /*
  * Encrypt the socket's connections, and admit only the keys in the directory. Call before binding
- * the socket. Destroy `*zap` (zactor_destroy) after the socket. A refused peer gets an error, unless
- * `is_silent`.
+ * the socket. Destroy `*zap` (zactor_destroy) after the socket. A peer that knows the server's public
+ * key learns that its own is refused; a worker only if the directory could be read completely.
  */
-enum outcome curve_authenticate(zsock_t *socket, const char *directory, bool is_silent,
+enum outcome curve_authenticate(zsock_t *socket, const char *directory, bool is_for_workers,
     zactor_t **zap, struct report *);
 
 /*

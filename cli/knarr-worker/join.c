@@ -217,7 +217,8 @@ dial(struct enrolment *self)
     zsock_set_ipv6(self->server, 1);
     zsock_set_immediate(self->server, 1); /* writable only after a handshake */
     zmq_socket_monitor(zsock_resolve(self->server), MONITOR,
-        ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED);
+        ZMQ_EVENT_CONNECTED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CONNECT_RETRIED |
+            ZMQ_EVENT_HANDSHAKE_FAILED_AUTH);
     zsock_connect(self->monitor, MONITOR);
     while (rest)
         connect_to_each_address(self, strsep(&rest, ","), attempts);
@@ -248,6 +249,8 @@ count_event(struct enrolment *self)
         if (--self->connections == 0)
             self->is_sent = false;
         self->refusals += !self->is_sent;
+    } else if (number == ZMQ_EVENT_HANDSHAKE_FAILED_AUTH) {
+        self->refusals += self->is_sent ? 0 : REFUSALS_MAX; /* libzmq does not try again */
     } else if (self->connections == 0) {
         self->attempts++;
     }

@@ -540,7 +540,7 @@ def test_a_workers_key_gives_access_only_to_its_own_backup(site):
         assert site.status("far")["applied"] == 0
         assert worker.stop() == 0
     assert site.logged().count("unknown_key") == 1
-    assert gets_auth_failure(site, "tcp://127.0.0.1:%d" % port, "intruder") is False
+    assert gets_auth_failure(site, "tcp://127.0.0.1:%d" % port, "intruder") is True  # it knows the server's key
     worker = dial("far-key")
     until(lambda: site.status("far")["pending"] == 0, "the backup is in sync")
     site.knarr("backup", "revoke", "far")
