@@ -481,6 +481,15 @@ struct knarr_backup_status {
     uint64_t keep_months;     /* beyond keep_days, the state at the end of so many months is kept */
     uint64_t set_keep_months; /* like set_keep_days */
     bool is_retention_known;  /* the backup has reported its days and months since the start */
+
+    /* A region is a worker that answers S3 reads. */
+    const char *served;         /* its buckets, as "photos, videos"; "": no region */
+    const char *region_trouble; /* why it says that it cannot serve; or "" */
+    uint64_t local_reads;       /* that it has answered, since the start of the worker */
+    uint64_t passed_reads;      /* that it has passed on to the server */
+    uint64_t region_seq;        /* it obeys every change up to this number; 0: not known */
+    uint64_t serves_until_s;    /* if cut off, it may serve until then; 0: it has nothing */
+    bool may_serve_others;      /* it has not confirmed the list in `served` */
 };
 
 /* The state of a path on a backup. */

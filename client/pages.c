@@ -5,7 +5,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-enum { TEXTS_MAX = 10 };
+enum { TEXTS_MAX = 12 };
 
 struct texts {
     char *at[TEXTS_MAX];

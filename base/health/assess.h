@@ -76,6 +76,9 @@ struct backup_facts {
     uint64_t shortened_ns; /* as in PROGRESS */
     /* After a recovery, every file is pending until it is compared, although the backup may have it. */
     bool awaits_comparison;
+    /* Only of a connected worker with "serve". */
+    const char *region_trouble; /* in the worker's words; or NULL or "" */
+    bool lacks_s3_api;
 };
 
 /* The results of scans and reads at the primary or at a backup. */

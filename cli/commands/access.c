@@ -9,6 +9,7 @@
 #include "base/names/moment.h"
 #include "base/names/object.h"
 #include "base/system/listener.h"
+#include "cli/commands/backup/regions.h"
 #include "cli/commands/commands.h"
 #include "cli/line/client_keys.h"
 #include "cli/line/options.h"
@@ -32,7 +33,9 @@ struct access_command { /* one command */
     struct call *call;
     struct conf *conf;
     const char *name, *account, *user; /* `name` and `user` may be NULL */
-    json_t *record;                    /* of a new key */
+    json_t *record;                    /* of a new key, or of a revoked one */
+    uint64_t seq;                      /* of the change of the list */
+    bool is_missing;                   /* the list has no key with the name */
 };
 
 /* ---- the list ------------------------------------------------------------------------------ */
@@ -89,6 +92,7 @@ change_list(struct access_command *self, enum exit_code (*edit)(struct access_co
             strcmp(result.cause, cause_name(CAUSE_ALREADY_EXISTS)) != 0)
             break;
     }
+    self->seq = result.seq;
     usleep(KEY_LIST_LEASE_MS * 1000);
     return call_end(&result);
 }
@@ -96,8 +100,11 @@ change_list(struct access_command *self, enum exit_code (*edit)(struct access_co
 static enum exit_code
 run_with_conf(struct call *call, enum exit_code (*run)(struct access_command *))
 {
-    struct access_command self = { call, call_conf(true),
-        call->count > 0 ? call->arguments[0] : NULL, options.account, options.user, NULL };
+    struct access_command self = { .call = call,
+        .conf = call_conf(true),
+        .name = call->count > 0 ? call->arguments[0] : NULL,
+        .account = options.account,
+        .user = options.user };
     enum exit_code code;
 
     if (!self.conf)
@@ -405,11 +412,14 @@ remove_key(struct access_command *self, json_t *list)
         return call_failed("'%s' is a key of s3_api.keys. Remove the key from %s; then run: " CMD
                            "knarr config reload" CMD_END,
             self->name, self->conf->file);
-    if (!json_is_object(json_object_get(list, self->name)))
+    self->is_missing = !json_is_object(json_object_get(list, self->name));
+    if (self->is_missing)
         return call_failed(
             "'knarr access list' has no key '%s'. For a key that OpenViking has issued, run: " CMD
             "knarr access revoke --user %s" CMD_END,
             self->name, self->name);
+    json_decref(self->record);
+    self->record = json_incref(json_object_get(list, self->name));
     json_object_del(list, self->name);
     return EXIT_DONE;
 }
@@ -434,12 +444,48 @@ remove_user(struct access_command *self, json_t *list)
     return failure ? call_failed("the name of a user must be UTF-8") : EXIT_DONE;
 }
 
+static bool
+note_list_seq(void *seq, const struct knarr_path_status *status)
+{
+    *(uint64_t *) seq = status->latest_seq;
+    return true;
+}
+
+/* The user may be repeating a revocation that a region had not confirmed. */
+static void
+warn_of_regions(struct access_command *self)
+{
+    struct knarr_result result;
+    uint64_t seq = 0;
+
+    knarr_status(self->call->knarr, KEY_LIST_URI, nullptr, nullptr, note_list_seq, &seq, &result);
+    if (call_end(&result) == EXIT_DONE)
+        regions_await_key(self->call->knarr, self->conf, seq, nullptr,
+            "if you have revoked it before, note that");
+}
+
+/* Regions get no keys for HTTP, and see the end of a key by themselves. */
+static enum exit_code
+revoke_key(struct access_command *self)
+{
+    const enum exit_code code = change_list(self, remove_key);
+    struct listed_key key;
+
+    if (self->is_missing)
+        warn_of_regions(self);
+    if (code != EXIT_DONE || !listed_key_read(&key, self->name, self->record) || !key.parent ||
+        listed_key_has_ended(&key))
+        return code;
+    return regions_await_key(self->call->knarr, self->conf, self->seq, &key.s3,
+        "the key is revoked, but");
+}
+
 static enum exit_code
 revoke_keys(struct access_command *self)
 {
     if (!self->name == !self->user)
         return call_usage(self->call, "give either the name of a key, or --user USER");
-    return change_list(self, self->name ? remove_key : remove_user);
+    return self->name ? revoke_key(self) : change_list(self, remove_user);
 }
 
 /* ---- list ---------------------------------------------------------------------------------- */
@@ -460,10 +506,7 @@ print_key_json(struct json *json, const struct listed_key *key, const char *stat
     if (key->user) {
         json_text(json, "user", key->user);
     } else {
-        json_open(json, "buckets", '[');
-        for (char *const *at = key->s3.buckets; *at; at++)
-            json_text(json, NULL, *at);
-        json_close(json, ']');
+        json_texts(json, "buckets", key->s3.buckets);
     }
     json_close(json, '}');
 }

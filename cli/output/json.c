@@ -72,6 +72,15 @@ json_text(struct json *json, const char *key, const char *text)
 }
 
 void
+json_texts(struct json *json, const char *key, char *const *texts)
+{
+    json_open(json, key, '[');
+    for (; *texts; texts++)
+        json_text(json, NULL, *texts);
+    json_close(json, ']');
+}
+
+void
 json_sentence(struct json *json, const char *key, const char *text)
 {
     char *plain = remedy_plain(memory_print("%s", text));

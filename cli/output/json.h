@@ -32,6 +32,7 @@ struct json {
 void json_open(struct json *, const char *key, char bracket);
 void json_close(struct json *, char bracket);
 void json_text(struct json *, const char *key, const char *text);
+void json_texts(struct json *, const char *key, char *const *texts); /* ends with NULL */
 /* Like json_text(), for a message. Removes the marks around commands (base/health/remedy.h). */
 void json_sentence(struct json *, const char *key, const char *text);
 void json_number(struct json *, const char *key, uint64_t number);

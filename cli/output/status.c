@@ -78,6 +78,23 @@ print_reads(const struct knarr_backup_status *status)
             status->read_misses == 1 ? "miss" : "misses");
 }
 
+static void
+print_region(const struct knarr_backup_status *status)
+{
+    const double reads = (double) status->local_reads + (double) status->passed_reads;
+    char share[TEXT_FIELD_BYTES * 3] = "", until[TEXT_FIELD_BYTES];
+
+    if (reads > 0)
+        snprintf(share, sizeof share, "; has answered %u %% of %.0f %s by itself",
+            (unsigned) (100 * (double) status->local_reads / reads), reads,
+            reads > 1 ? "reads" : "read");
+    if (*status->served)
+        text_line(stdout, "    serves %s%s", status->served, share);
+    if (strcmp(status->state, "down") == 0 && status->serves_until_s > (uint64_t) time(nullptr))
+        printf("    may go on serving without this server until %s\n",
+            text_time(status->serves_until_s * 1000000000, until));
+}
+
 static const char *
 point_text(const struct knarr_backup_status *status, char text[TEXT_FIELD_BYTES])
 {
@@ -100,6 +117,7 @@ status_backup(void *context, const struct knarr_backup_status *status)
     row->state = view_dup(view_of(status->state));
     row->oldest_uri = view_dup(view_of(status->oldest_uri));
     row->reason = view_dup(view_of(status->reason));
+    row->served = view_dup(view_of(status->served));
     self->has_quarantined |= status->quarantined > 0;
     self->has_refused |= status->refused > 0;
     return true;
@@ -108,8 +126,8 @@ status_backup(void *context, const struct knarr_backup_status *status)
 static void
 free_row(const struct knarr_backup_status *row)
 {
-    const char *const texts[] = { row->backup, row->kind, row->state, row->oldest_uri,
-        row->reason };
+    const char *const texts[] = { row->backup, row->kind, row->state, row->oldest_uri, row->reason,
+        row->served };
 
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         free((void *) (uintptr_t) texts[i]);
@@ -131,6 +149,7 @@ print_row(const struct status *self, const struct knarr_backup_status *row)
     print_oldest(row);
     print_older(row);
     print_reads(row);
+    print_region(row);
     print_versions(row, health_has(&self->health, HEALTH_FOLDER_LOST_FILES));
 }
 

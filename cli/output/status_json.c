@@ -61,6 +61,22 @@ status_primary_json(void *context, const struct knarr_primary_status *primary)
     return true;
 }
 
+static void
+print_region(struct json *json, const struct knarr_backup_status *status)
+{
+    char **buckets = lag_served(status);
+
+    json_open(json, "region", '{');
+    json_texts(json, "buckets", buckets);
+    json_number(json, "local_reads", status->local_reads);
+    json_number(json, "passed_reads", status->passed_reads);
+    json_number(json, "seq", status->region_seq);
+    json_number(json, "serves_until_s", status->serves_until_s);
+    json_text(json, "trouble", status->region_trouble);
+    json_close(json, '}');
+    free(buckets);
+}
+
 bool
 status_backup_json(void *context, const struct knarr_backup_status *status)
 {
@@ -99,6 +115,8 @@ status_backup_json(void *context, const struct knarr_backup_status *status)
     json_number(json, "stale", status->read_stale);
     json_number(json, "rested", status->read_rested);
     json_close(json, '}');
+    if (*status->served)
+        print_region(json, status);
     json_close(json, '}');
     return true;
 }

@@ -8,6 +8,7 @@
 #include "base/names/shell.h"
 #include "base/system/mount.h"
 #include "base/system/program.h"
+#include "cli/commands/backup/regions.h"
 #include "cli/line/options.h"
 #include "client/backups/operate.h"
 #include "conf/changes.h"
@@ -163,6 +164,7 @@ on_reload_item(void *context, const struct knarr_reload_item *item)
     struct revision *self = context;
 
     self->has_changed_setting |= strcmp(item->what, "changed") == 0;
+    self->takes_keys |= regions_lose_keys(item);
     if (strcmp(item->what, "restart") == 0)
         self->code = call_failed("%s needs a restart: stop the server" HOW_TO_STOP
                                  ", and repeat the command",
@@ -251,6 +253,8 @@ revision_apply(struct revision *self)
 enum exit_code
 revision_end(struct revision *self)
 {
+    if (self->takes_keys && self->code == EXIT_DONE)
+        self->code = regions_await_reload(self->server.knarr);
     knarr_close(&self->server.knarr);
     if (self->directory >= 0)
         close(self->directory);

@@ -32,6 +32,7 @@ struct revision {
     const char *lost;         /* a removed backup whose redirected files are given up; or NULL */
     bool is_forced;           /* a removal may leave files with no backup */
     bool has_changed_setting; /* the reload has changed a setting */
+    bool takes_keys; /* it may have taken rights from keys; revision_end() then waits for regions */
 };
 
 /*

@@ -1,11 +1,25 @@
 #include "client/backups/lag.h"
 
+#include "base/memory.h"
+
 #include <string.h>
 
 bool
 lag_is_away(const struct knarr_backup_status *lag)
 {
     return strcmp(lag->state, "away") == 0;
+}
+
+char **
+lag_served(const struct knarr_backup_status *lag)
+{
+    const size_t length = strlen(lag->served), slots = length / 2 + 2;
+    char **names = memory_new(slots * sizeof *names + length + 1);
+    char *text = memcpy(names + slots, lag->served, length), *rest;
+
+    for (size_t i = 0; i == 0 || names[i - 1]; i++)
+        names[i] = strtok_r(i == 0 ? text : nullptr, ", ", &rest);
+    return names;
 }
 
 static const struct {

@@ -75,6 +75,13 @@ deliver_lag(const struct observer *observer, const struct message_lag *m, struct
         .has_excludes = m->has_excludes,
         .is_paused = m->is_paused,
         .gap = texts_add(texts, m->gap),
+        .served = texts_add(texts, m->served),
+        .region_trouble = texts_add(texts, m->region_trouble),
+        .local_reads = m->local_reads,
+        .passed_reads = m->passed_reads,
+        .region_seq = m->region_seq,
+        .serves_until_s = m->serves_until_s,
+        .may_serve_others = m->may_serve_others,
     };
     struct view rest = m->largest;
     struct message sum;

@@ -7,6 +7,7 @@
 
 #include "gateway/metrics/metrics.h"
 #include "base/health/assess.h"
+#include "client/backups/lag.h"
 #include "client/backups/numbers.h"
 #include "gateway/core/context.h"
 #include "gateway/metrics/exposition.h"
@@ -248,6 +249,33 @@ print_reads(struct bytes *out, const struct monitor_view *view)
 }
 
 static void
+print_regions(struct bytes *out, const struct monitor_view *view)
+{
+    static const char answers[] = "knarr_region_reads_total", served[] = "knarr_region_bucket";
+
+    exposition_metric(out, answers, "counter", "S3 reads at a region, by who has answered them.");
+    for (size_t b = 0; b < view->count; b++) {
+        const struct knarr_backup_status *status = &view->backups[b]->status;
+
+        if (!*status->served)
+            continue;
+        exposition_sample(out, answers, (double) status->local_reads, "backup", status->backup,
+            "result", "local", NULL);
+        exposition_sample(out, answers, (double) status->passed_reads, "backup", status->backup,
+            "result", "passed", NULL);
+    }
+    exposition_metric(out, served, "gauge", "1 for each bucket that a region serves.");
+    for (size_t b = 0; b < view->count; b++) {
+        char **buckets = lag_served(&view->backups[b]->status);
+
+        for (char **name = buckets; *name; name++)
+            exposition_sample(out, served, 1, "backup", view->backups[b]->status.backup, "bucket",
+                *name, NULL);
+        free(buckets);
+    }
+}
+
+static void
 print_space(struct bytes *out, const char *name, const char *place, const struct space *space,
     double bytes)
 {
@@ -302,6 +330,7 @@ metrics(struct request *request)
         print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);
+        print_regions(&out, view);
         print_counters(&out, &view->counters);
         print_spaces(&out, view);
     }

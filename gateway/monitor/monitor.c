@@ -75,6 +75,7 @@ backup_status_fini(struct knarr_backup_status *status)
     free((char *) status->oldest_uri);
     free((char *) status->reason);
     free((char *) status->gap);
+    free((char *) status->served);
 }
 
 static bool
@@ -91,7 +92,9 @@ on_backup_status(void *context, const struct knarr_backup_status *status)
     copy->oldest_uri = copy_text(status->oldest_uri);
     copy->gap = remedy_plain(memory_print("%s", status->gap));
     copy->reason = remedy_plain(memory_print("%s", status->reason));
-    copy->largest_count = 0; /* the page does not show them */
+    copy->served = copy_text(status->served);
+    copy->region_trouble = ""; /* the verdict has it */
+    copy->largest_count = 0;   /* the page does not show them */
     return ++answer->count < BACKUPS_MAX;
 }
 

@@ -4,6 +4,7 @@
  */
 
 #include "base/health/remedy.h"
+#include "client/backups/lag.h"
 #include "client/backups/numbers.h"
 #include "client/folder.h"
 #include "gateway/core/context.h"
@@ -63,6 +64,20 @@ address_json(const struct conf_backend *backend)
     return text_json(strchr(place, '/') ? place : "");
 }
 
+/* The buckets may belong to another account than the caller's. */
+static json_t *
+region_json(const struct knarr_backup_status *status, bool shows_all)
+{
+    char **buckets = lag_served(status);
+    json_t *names = json_array();
+
+    for (char **name = buckets; *name && shows_all; name++)
+        json_array_append_new(names, text_json(*name));
+    free(buckets);
+    return json_pack("{s:o, s:I, s:I}", "buckets", names, "local_reads",
+        (json_int_t) status->local_reads, "passed_reads", (json_int_t) status->passed_reads);
+}
+
 /*
  * Describe a backup.  The oldest change may belong to any account, so only the role root sees URI
  * and reason.
@@ -86,6 +101,8 @@ backup_json(const struct monitored_backup *backup, const struct health *health, 
     json_object_set_new(json, "is_paused", json_boolean(status->is_paused));
     json_object_set_new(json, "read_hits", json_integer((json_int_t) status->read_hits));
     json_object_set_new(json, "read_misses", json_integer((json_int_t) status->read_misses));
+    if (*status->served)
+        json_object_set_new(json, "region", region_json(status, shows_all));
     json_object_set_new(json, "recovery_point_s",
         seconds_json(status->recovery_point_ms == UINT64_MAX
                 ? -1

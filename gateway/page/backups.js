@@ -95,6 +95,13 @@ function pauseButton({ name, is_paused }) {
     return make("button", { class: "quiet", name, value: word.toLowerCase(), "aria-label": `${word} ${name}` }, word);
 }
 
+function regionNote({ buckets, local_reads, passed_reads }) {
+    const reads = local_reads + passed_reads;
+
+    return make("small", {}, `Serves ${buckets.join(", ") || "buckets"}`,
+        reads > 0 ? `; has answered ${Math.floor(100 * local_reads / reads)} % of ${count(reads, "read")} by itself` : null);
+}
+
 function row(backup, admin) {
     const { name, state, room: space, recovery_point_s } = backup;
     const tone = !backup.is_healthy ? "bad" : state === "idle" ? "healthy" : "busy";
@@ -105,6 +112,7 @@ function row(backup, admin) {
             make("small", {}, admin?.addresses[name]?.replace(/^::ffff:/, "")),
             backup.read_hits + backup.read_misses > 0
                 ? make("small", {}, `Read hits: ${numberFormat.format(backup.read_hits)}, misses: ${numberFormat.format(backup.read_misses)}`) : null,
+            backup.region ? regionNote(backup.region) : null,
             backup.keep_days > 0 ? make("small", {}, `up to ${bytes(backup.versions_bytes)} of versions, ${count(backup.keep_days, "day")}`,
                 keptMonths(backup) && ` and ${keptMonths(backup)}`) : null),
         cell("State", make("span", { class: "state" }, icon(tone === "busy" && !copying.includes(state) ? "paused" : tone), state), stateNote(backup)),

@@ -103,7 +103,7 @@ feed_assign(struct journal *self, unsigned b)
     feed->assignment = ((self->epoch << 16) + ++self->feeds->assignments) << SESSION_BITS | 1;
     feed->received_ms = journal_listening_ms(self);
     feed->awaits_report = backup->receives;
-    feed->region.follows = (struct subscription){};
+    region_assign(self, b);
     form_make_guard(&form, &guard);
     pack_names(self, &names);
     feed_post(self, b,

@@ -18,11 +18,12 @@
 
 enum {
     PAGE_BYTES = 128 << 10,
-    PAGE_VISITS = 4096,      /* rows for one page, served or not */
-    WINDOW_BYTES = 4 << 20,  /* on their way to a region */
-    MESSAGE_BYTES = 256,     /* of NEW_ROWS without a row */
-    KEYS_RETRY_MS = 5000,    /* after the list of keys could not be read */
-    NOTED_AHEAD_S = 2 * 3600 /* see note_answer() */
+    PAGE_VISITS = 4096,       /* rows for one page, served or not */
+    WINDOW_BYTES = 4 << 20,   /* on their way to a region */
+    MESSAGE_BYTES = 256,      /* of NEW_ROWS without a row */
+    FIRST_QUESTION_MS = 5000, /* after this time, a worker without a question has no s3_api */
+    KEYS_RETRY_MS = 5000,     /* after the list of keys could not be read */
+    NOTED_AHEAD_S = 2 * 3600  /* see note_answer() */
 };
 
 static struct region_feed *
@@ -37,6 +38,53 @@ served_of(const struct journal *self, unsigned b)
     return served_by(self->conf, &self->conf->backups[b]);
 }
 
+void
+region_assign(struct journal *self, unsigned b)
+{
+    struct region_feed *region = region_of(self, b);
+
+    region->follows = (struct subscription){};
+    region->trouble = (struct report){};
+    region->assigned_ms = clock_ms();
+}
+
+/* ---- which buckets a region may have --------------------------------------------------------- */
+
+/*
+ * If "serve" changes while a region is absent, it still has the keys of its old buckets. So the
+ * catalog keeps a digest of the list that it has confirmed; 0 once another list is on its way.
+ * Test: a_region_that_was_absent_keeps_the_keys_of_its_old_buckets, in region_commands_story.py.
+ */
+static char *
+confirmed_name(const struct journal *self, unsigned b)
+{
+    return memory_print("place/%" PRIu32 "/served", self->ids[b]);
+}
+
+static uint64_t
+served_digest(const struct journal *self, unsigned b)
+{
+    return board_digest(self->conf->backups[b].served) >> 1 | 1;
+}
+
+static bool
+has_confirmed_buckets(struct journal *self, unsigned b)
+{
+    AUTO_FREE char *name = confirmed_name(self, b);
+
+    return catalog_number(self->catalog, name) == served_digest(self, b);
+}
+
+static void
+note_number(struct journal *self, char *take_name, uint64_t number)
+{
+    if (catalog_number(self->catalog, take_name) != number) {
+        catalog_note_number(self->catalog, take_name, number);
+        journal_commit_soon(self);
+    }
+    free(take_name);
+}
+
 /* ---- the grant ------------------------------------------------------------------------------- */
 
 static void
@@ -45,6 +93,9 @@ send_grant(struct journal *self, unsigned b, struct served served, json_t *key_l
     AUTO_FREE char *text = grant_print(self->conf, served, key_list);
     struct body body;
 
+    region_of(self, b)->follows.grant_bytes = region_of(self, b)->follows.sent_bytes;
+    if (!has_confirmed_buckets(self, b))
+        note_number(self, confirmed_name(self, b), 0);
     body_copy(&body, view_of(text));
     feed_post(self, b,
         (struct message){ .tag = GRANT, .grant.ticket = region_of(self, b)->follows.ticket },
@@ -126,11 +177,40 @@ note_answer(struct journal *self, unsigned b)
     region->answered_s = clock_wall_ns() / 1000000000 + 1;
     if (region->answered_s + NOTED_AHEAD_S / 2 < region->noted_s)
         return;
-    AUTO_FREE char *name = answered_name(self, b);
-
     region->noted_s = region->answered_s + NOTED_AHEAD_S;
-    catalog_note_number(self->catalog, name, region->noted_s);
-    journal_commit_soon(self);
+    note_number(self, answered_name(self, b), region->noted_s);
+}
+
+/* Rows after a grant prove that the grant has arrived. A former region proves it by having none. */
+static void
+note_confirmation(struct journal *self, unsigned b, const struct message_question *m)
+{
+    struct region_feed *region = region_of(self, b);
+    const struct subscription *follows = &region->follows;
+
+    if (follows->grant_ns != self->conf->read_ns || follows->request != 0)
+        return;
+    if (!self->conf->backups[b].served && m->cursor.length == 0 && !m->trouble.length) {
+        region->answered_s = region->noted_s = 0;
+        note_number(self, answered_name(self, b), 0);
+    } else if (follows->received_bytes > follows->grant_bytes) {
+        region->obeyed_ns = follows->grant_ns;
+        note_number(self, confirmed_name(self, b), served_digest(self, b));
+    }
+}
+
+/* ---- the status ------------------------------------------------------------------------------ */
+
+static bool
+is_connected_region(const struct journal *self, unsigned b)
+{
+    return self->conf->backups[b].served && self->feeds->at[b].session.is_open;
+}
+
+static const char *
+present_trouble(struct journal *self, unsigned b)
+{
+    return is_connected_region(self, b) ? region_of(self, b)->trouble.text : "";
 }
 
 void
@@ -145,9 +225,20 @@ region_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
     lag->is_region = self->conf->backups[b].served;
     lag->local_reads = region->local_reads;
     lag->passed_reads = region->passed_reads;
-    lag->region_seq = region->obeyed_seq;
+    lag->region_seq = region->obeyed_ns == self->conf->read_ns ? region->obeyed_seq : 0;
+    lag->may_serve_others = answered_s > 0 && !has_confirmed_buckets(self, b);
     lag->serves_until_s = answered_s > 0 ? answered_s + OUTAGE_MS / 1000 : 0;
-    lag->region_trouble = view_of(region->trouble.text);
+    lag->region_trouble = view_of(present_trouble(self, b));
+}
+
+void
+region_add_facts(struct journal *self, unsigned b, struct backup_facts *facts)
+{
+    const uint64_t assigned_ms = region_of(self, b)->assigned_ms;
+
+    facts->region_trouble = present_trouble(self, b);
+    facts->lacks_s3_api = is_connected_region(self, b) && assigned_ms != 0 &&
+        clock_ms() >= assigned_ms + FIRST_QUESTION_MS;
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -324,6 +415,8 @@ on_question(void *arg, struct envelope *envelope)
     follows->question = m->number;
     follows->has_question = true;
     follows->received_bytes = MIN(m->received_bytes, follows->sent_bytes);
+    note_confirmation(self, b, m);
+    region->assigned_ms = 0;
     region->obeyed_seq = m->answered_seq;
     region->local_reads = m->local_reads;
     region->passed_reads = m->passed_reads;

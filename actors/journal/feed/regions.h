@@ -18,6 +18,7 @@
  */
 
 #include "actors/journal/core/context.h"
+#include "base/health/assess.h"
 
 void on_question(void *, struct envelope *);
 /* Take the list of keys from the reader. False: no region has asked for this answer. */
@@ -25,7 +26,9 @@ bool regions_take_key_list(struct journal *, struct envelope *);
 
 /* Send what the backup's region lacks, if it has one. False: rows remain, so an OFFERED must wait. */
 bool region_work(struct journal *, unsigned backup);
+void region_assign(struct journal *, unsigned backup);  /* a worker has connected */
 void region_dismiss(struct journal *, unsigned backup); /* its backup leaves the configuration */
 void region_add_counts(struct journal *, unsigned backup, struct message_lag *);
+void region_add_facts(struct journal *, unsigned backup, struct backup_facts *);
 
 #endif

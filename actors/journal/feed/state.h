@@ -113,6 +113,7 @@ struct subscription {
     uint64_t question, seq, sent_bytes, received_bytes;
     /* The last GRANT: `read_ns` of its configuration, and the end of the catalog before it. */
     uint64_t grant_ns, grant_position;
+    uint64_t grant_bytes;    /* `sent_bytes` before it */
     uint64_t grant_until_ms; /* 0: the keys have changed since */
     uint64_t request;        /* to the reader, for the list of keys; or 0 */
 };
@@ -122,6 +123,9 @@ struct region_feed {
     uint64_t answered_s, noted_s; /* of the last answer in this run; as the catalog has it */
     uint64_t obeyed_seq, local_reads, passed_reads; /* as in the last QUESTION */
     struct report trouble;                          /* likewise */
+    uint64_t
+        obeyed_ns; /* `read_ns` of the last configuration whose grant the region has confirmed */
+    uint64_t assigned_ms; /* when its worker connected; 0 from the first QUESTION on */
 };
 
 struct feed {

@@ -11,6 +11,7 @@
 #include "actors/journal/core/numbers.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
+#include "actors/journal/feed/regions.h"
 #include "actors/journal/feed/state.h"
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
@@ -86,6 +87,7 @@ collect_backup(struct journal *self, unsigned b, struct collection *all)
         session->is_open && session->is_public && !self->conf->backups[b].is_encrypted;
     backup->shortened_ns = feed_of(self, b)->versions.shortened_ns;
     backup->is_in_cloud_mount = session->is_open && session->is_in_cloud_mount;
+    region_add_facts(self, b, backup);
 }
 
 static struct place_facts

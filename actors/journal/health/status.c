@@ -13,6 +13,7 @@
 #include "actors/policy/rules.h"
 #include "base/health/remedy.h"
 #include "base/memory.h"
+#include "conf/changes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -103,7 +104,9 @@ pack_lag(struct packing *p, unsigned b)
             .gap = view_of(away_gap(self, b)),
             .is_paused = limits_is_paused(self, b) } };
     struct bytes largest = { NULL, 0, 0 };
+    char *served = list_text(self->conf->backups[b].served);
 
+    message.lag.served = view_of(served);
     pack_largest(&feed_of(self, b)->versions, &largest);
     message.lag.largest = bytes_view(&largest);
     feed_add_counts(self, b, &message.lag);
@@ -111,6 +114,7 @@ pack_lag(struct packing *p, unsigned b)
     message.lag.faults = findings_count_faults(self, 1 + b);
     pack(p, &message);
     bytes_free(&largest);
+    free(served);
 }
 
 static void

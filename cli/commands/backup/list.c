@@ -1,5 +1,6 @@
 /* list - prints the backups of ov.conf. It needs a server only for what retention_find() asks. */
 
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "cli/commands/backup/workers.h"
 #include "cli/commands/commands.h"
@@ -7,6 +8,7 @@
 #include "cli/output/json.h"
 #include "cli/output/text.h"
 #include "cli/setup/retention.h"
+#include "conf/changes.h"
 
 static int lists_workers;
 
@@ -28,6 +30,10 @@ print_backup_json(const struct conf *conf, const struct conf_backend *backup,
     else
         json_nothing(json, "keep_months");
     json_flag(json, "encrypted", conf->encrypts && backup->is_encrypted);
+    if (backup->served) {
+        json_texts(json, "serve", backup->served);
+        json_flag(json, "only_served", backup->is_narrow);
+    }
     json_close(json, '}');
 }
 
@@ -44,6 +50,12 @@ print_backup(const struct conf *conf, const struct conf_backend *backup,
         conf->encrypts && backup->is_encrypted ? "yes" : "no",
         backup_has_worker(backup) ? "at a worker; see 'knarr backup list --workers'"
                                   : backup->place);
+    if (backup->served) {
+        AUTO_FREE char *buckets = list_text(backup->served);
+
+        text_line(stdout, "    serves %s%s", buckets,
+            backup->is_narrow ? ", and gets nothing else" : "");
+    }
 }
 
 enum exit_code

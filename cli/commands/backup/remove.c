@@ -1,6 +1,7 @@
 /* remove - takes a backup out of ov.conf, and leaves its files where they are. */
 
 #include "base/health/remedy.h"
+#include "cli/commands/backup/regions.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/output/text.h"
@@ -64,15 +65,26 @@ run_backup_remove(struct call *call)
         return revision_end(&revision);
     revision.lost = is_lost && options.yes ? name : NULL;
     revision.is_forced = is_forced || is_lost;
-    if (conf_find_backup(revision.conf, name))
-        remove_item(&revision, conf_find_backup(revision.conf, name));
+    const struct conf_backend *backup = conf_find_backup(revision.conf, name);
+    const uint64_t serves_until_s = backup && backup_has_worker(backup)
+        ? region_absent_until_s(revision.server.knarr, backup)
+        : 0;
+
+    if (backup)
+        remove_item(&revision, backup);
     else if (!is_lost || !server_has_backup(&revision, name))
         revision.code = call_failed("the configuration has no backup '%s'", name);
     if (risks_check_revision(&revision) && !revision.server.knarr)
         revision_check_backup(&revision, name);
-    if (revision_apply(&revision))
-        text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
-            conf_durable_receivers(revision.conf) ? "" : " Your files now have no backup.");
+    if (!revision_apply(&revision))
+        return revision_end(&revision);
+    text_line(stdout, "Removed the backup '%s'. No file was deleted there.%s", name,
+        conf_durable_receivers(revision.conf) ? "" : " Your files now have no backup.");
+    if (serves_until_s > 0)
+        text_line(stdout,
+            "Its region is absent, so it may go on serving its buckets, with their present keys, "
+            "until %s. To end that sooner, stop its worker.",
+            text_time(serves_until_s * 1000000000, (char[TEXT_FIELD_BYTES]){}));
     return revision_end(&revision);
 }
 

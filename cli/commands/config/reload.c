@@ -1,5 +1,6 @@
 /* reload - has the running server read ov.conf again. */
 
+#include "cli/commands/backup/regions.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/config/config.h"
 #include "cli/line/options.h"
@@ -20,12 +21,15 @@
 struct reload_output {
     struct json json;
     size_t changes, restarts, problems;
-    bool has_rule;
+    bool has_rule, takes_keys;
 };
 
 static void
-count(struct reload_output *output, const char *what)
+count(struct reload_output *output, const struct knarr_reload_item *item)
 {
+    const char *what = item->what;
+
+    output->takes_keys |= regions_lose_keys(item);
     output->changes += strcmp(what, "changed") == 0;
     output->restarts += strcmp(what, "restart") == 0;
     output->problems += strcmp(what, "problem") == 0;
@@ -36,7 +40,7 @@ print_reload_item(void *context, const struct knarr_reload_item *item)
 {
     struct reload_output *output = context;
 
-    count(output, item->what);
+    count(output, item);
     output->has_rule |= !*item->text && config_is_rule(item->path);
     if (*item->text)
         text_advice(stdout, "%s", item->text);
@@ -52,7 +56,7 @@ print_reload_item_json(void *context, const struct knarr_reload_item *item)
     struct reload_output *output = context;
     struct json *json = &output->json;
 
-    count(output, item->what);
+    count(output, item);
     json_open(json, NULL, '{');
     json_text(json, "what", item->what);
     json_text(json, "path", item->path);
@@ -114,5 +118,5 @@ run_config_reload(struct call *call)
     if (output.has_rule && code == EXIT_DONE)
         config_advise_apply();
     knarr_result_clear(&result);
-    return code;
+    return output.takes_keys && code == EXIT_DONE ? regions_await_reload(call->knarr) : code;
 }
