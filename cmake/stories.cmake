@@ -174,6 +174,12 @@ story(page_routes stories)
 story(webdav_clients clients)
 story(nginx clients)
 story(s3_clients clients)
+# The same through a region (tests/stories/support/region.py). The other stories of these files need a server of their own kind.
+story(at_a_region/s3_clients clients FILE s3_clients ENV KNARR_STORY_REGION=1)
+story(at_a_region/s3_web clients FILE s3_web ENV KNARR_STORY_REGION=1
+      OPTIONS -k "policy_opens or acl_public or cors_rules or signed_fields or wrong_forms or tags_follow")
+story(at_a_region/s3_api clients FILE s3_api ENV KNARR_STORY_REGION=1
+      OPTIONS -k "ranges_and or pages_end or older_object or listing_shows or for_a_part or copies_keep or large_body or no_empty")
 story(examples clients)
 story(ruby_follower clients)
 story(ceph_s3_tests clients)

@@ -1,4 +1,4 @@
-"""The S3 API with the programs that people use: rclone, s3cmd, aws, boto3, restic and s3fs.
+"""The S3 API with the programs that people use: rclone, mc, s3cmd, aws, boto3, restic and s3fs.
 
 Clients repeat no request where they have such an option, because a second attempt would hide a fault.
 """
@@ -103,6 +103,32 @@ def test_rclone_copies_checks_hashes_syncs_sets_times_moves_and_cleans_up(site):
     assert b"unfinished" not in s3.ask("GET", "/moved", "uploads=")[2]
     rclone("purge", ":s3:moved")
     assert (s3.stored("moved"), rclone("-q", "lsf", ":s3:")) == ({}, "photos/\n")
+
+
+def test_mc_mirrors_with_streaming_signatures_and_shares_objects(site):
+    program = shutil.which("mc")
+    if not program or b"github.com/minio/mc" not in content_of(program):
+        raise LeftOut("needs MinIO's mc, such as minio-client of conda-forge")
+    s3, top = Endpoint(site), make_files(site)
+    mc = client(s3, program, "--config-dir", "mc", MC_HOST_k="http://%s:%s@127.0.0.1:%d" % (s3.key, s3.secret, s3.port))
+    put(top + "/large", os.urandom(2 * LARGE_BYTES))  # mc has parts of 16 MiB
+    mc("ready", "k")
+    mc("mb", "k/photos")
+    mc("mirror", "files", "k/photos/a")
+    same_files(s3.stored("photos", "a"), files(top))
+    change_files(top)
+    mc("mirror", "--overwrite", "--remove", "files", "k/photos/a")
+    mc("mirror", "k/photos/a", "back")
+    same_files(files(site.path("back")), files(top))
+    assert [json.loads(line)["key"] for line in mc("ls", "--json", "k/photos/a/sub/").splitlines()] == ["a", "sub sub/"]
+    assert mc("cat", "--offset", "2", "k/photos/a/sub/a") == "anged"
+    mc("tag", "set", "k/photos/a/new", "colour=red")
+    assert json.loads(mc("tag", "list", "--json", "k/photos/a/new"))["tagset"] == {"colour": "red"}
+    assert fetch(json.loads(mc("share", "download", "--json", "k/photos/a/new"))["share"]) == b"new"
+    mc("anonymous", "set", "download", "k/photos")
+    assert fetch(s3.url + "/photos/a/new") == b"new"
+    mc("rb", "--force", "k/photos")
+    assert s3.ask("HEAD", "/photos")[0] == 404
 
 
 def test_s3cmd_puts_syncs_copies_signs_a_link_and_deletes(site):

@@ -12,6 +12,7 @@ TIMEOUT_SECONDS = int(os.environ.get("KNARR_STORY_TIMEOUT", 240))
 SEED = int(os.environ.get("KNARR_SEED", 1))  # ./check --long sets a fresh seed
 SAMPLE_STEP = int(os.environ.get("KNARR_TEST_SAMPLE", 1))  # a sweep tries one of so many cases: cmake/stories.cmake
 AT_WORKERS = bool(os.environ.get("KNARR_STORY_WORKERS"))
+AT_A_REGION = bool(os.environ.get("KNARR_STORY_REGION"))
 CLONE_NEWNS = 0x20000
 
 

@@ -20,6 +20,7 @@ from services import free_ports
 from support import TIMEOUT_SECONDS, backup, s3_api, until
 
 REQUEST_LINE = re.compile(rb"^([A-Z]+) (/\S*) HTTP/1\.1\r$", re.M)
+STORY_BUCKETS = "photos", "other", "none", "moved", "papers", "data", "boto", "vault", "disk", "small"
 PROBE = ("HEAD", "/minio/health/ready")
 
 
@@ -180,9 +181,10 @@ class Region:
 
 
 class Home:
-    def __init__(self, site, regions=("eu",), serve=("photos",), item=None, s3=None, top=None, others=(), **more):
+    def __init__(self, site, regions=("eu",), serve=("photos",), item=None, s3=None, top=None, others=(), knarr=None, **more):
         self.site = site
         self.worker_port, self.s3_port = free_ports(2)
+        more["knarr"] = {"worker_endpoint": "tcp://127.0.0.1:%d" % self.worker_port, **(knarr or {})}
         self.settings = {"s3_api": {"listen": "127.0.0.1:%d" % self.s3_port, **(s3 or {})}, "top": top, **more}
         self.items = [{"name": name, "backend": "remote", "serve": list(serve), **(item or {})} for name in regions] + list(others)
         self.configure()
@@ -191,8 +193,7 @@ class Home:
         self.app_key = self.key("app")
 
     def configure(self):
-        s3_api.configure(self.site, items=self.items, knarr={"worker_endpoint": "tcp://127.0.0.1:%d" % self.worker_port},
-                         **self.settings)
+        s3_api.configure(self.site, items=self.items, **self.settings)
 
     def run(self, *words):
         return self.site.run(*words)
@@ -207,3 +208,15 @@ class Home:
         region = Region(self, name, **more)
         region.locally(lambda: region.client().do("GET", "/photos"))
         return region
+
+
+def in_front(site, settings=None, top=None, **more):
+    """For KNARR_STORY_REGION: a client of a region that has the stories' buckets, with a key that this region knows.
+    The region is the backup "b1", and takes over the TLS of `settings`."""
+    settings = dict(settings or {})
+    tls = {name: site.path(settings.pop(name)) for name in list(settings) if name.startswith("tls_")}
+    home = Home(site, ["b1"], STORY_BUCKETS, {"encryption": {"enabled": False}}, settings, top, **more)
+    key = home.key("clients", *(word for name in STORY_BUCKETS[1:] for word in ("--bucket", name)))
+    region = home.region("b1", **tls)
+    home.s3.do("DELETE", "/photos", headers={"x-knarr-acks": "all"})
+    return region.client(key)

@@ -16,6 +16,7 @@ import urllib.parse
 import xml.etree.ElementTree
 
 from support import TIMEOUT_SECONDS, content_of, same, until
+from support.expect import AT_A_REGION
 
 ALL = {"access_key": "all", "secret_key": "secret of all", "buckets": ["*"]}
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
@@ -160,6 +161,9 @@ def after(site, act):
 
 
 def serve(site, s3_api=None, top=None, **more):
+    if AT_A_REGION:
+        from support.region import in_front  # which needs this module
+        return in_front(site, s3_api, top, **more)
     configure(site, s3_api, top, **more)
     return after(site, site.start)
 

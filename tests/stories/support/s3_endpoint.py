@@ -11,6 +11,8 @@ import re
 
 from services import Service
 from support import content_of, same, tree, until
+from support.expect import AT_A_REGION
+from support.region import in_front
 
 
 def files(directory):
@@ -30,6 +32,10 @@ class Endpoint(Service):
     def __init__(self, site, more_keys=(), **settings):
         """`settings` go into the section s3_api."""
         self.site = site
+        if AT_A_REGION:
+            client = in_front(site, settings)
+            self.port, self.key, self.secret = client.connection.port, client.key["access_key"], client.key["secret_key"]
+            return
         site.configure()
         keys = [{"access_key": self.key, "secret_key": self.secret, "buckets": ["*"]}, *more_keys]
         section = {"listen": "127.0.0.1:0", "keys": keys, **settings}
