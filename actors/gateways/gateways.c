@@ -454,10 +454,10 @@ gateways_explain(const struct gateway_process *self, const struct conf *conf, st
             (int) self->pid);
     else if (is_stuck)
         report_set(reason, RETRY, CAUSE_NONE,
-            "the process %d is stuck; " ADVICE
-            "check that the disks answer, then replace the process: " CMD
-            "knarr config reload" CMD_END,
-            (int) self->pid);
+            "the process %d is stuck; " ADVICE "check that the disks answer, then %s",
+            (int) self->pid,
+            conf->worker.server_url ? "restart the worker"
+                                    : "replace the process: " CMD "knarr config reload" CMD_END);
     else if (seconds_left(&self->files) <= 0)
         report_set(reason, REFUSED, CAUSE_CONFIG, "the certificate %.300s has expired",
             listener_of(self, conf)->certificate_file);

@@ -11,6 +11,7 @@ from support.gateway import ask, await_gateway, gateway_of, serve
 from support.health import codes, ends_ok, expect, follow
 from support.processes import children, held, threads_named
 from support.receiver import Receiver
+from support.region import Home
 
 REST_SECONDS = 6  # after the last ping
 STUCK_SECONDS = 30
@@ -38,6 +39,18 @@ def test_one_stuck_thread_is_a_problem_until_it_runs_again_or_a_reload_replaces_
         until(lambda: codes(site) == ["api_down"], "HTTP serves again")
         s3_api.after(site, lambda: follow(site, remedy, "knarr config reload")).do("PUT", "/photos")
     until(lambda: not os.path.exists("/proc/%d" % s3), "the stuck gateway has ended")
+    ends_ok(site)
+
+
+def test_a_stuck_gateway_of_a_region_is_replaced_by_a_restart_of_its_worker(site):
+    eu = Home(site).region()
+    time.sleep(REST_SECONDS)
+    gateway, = (pid for thread in os.listdir("/proc/%d/task" % eu.process.pid) for pid in children(int(thread)))
+    with held(http_thread(gateway, 1)):
+        until(lambda: "is stuck" in site.status("eu")["region"]["trouble"], "the region reports it", STUCK_SECONDS + 15)
+        has(site.status("eu")["region"]["trouble"], "restart the worker")
+    eu.stop()
+    eu.start()
     ends_ok(site)
 
 
