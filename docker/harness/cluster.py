@@ -2,13 +2,12 @@
 
 import os
 import random
-import shutil
 import socket
 import subprocess
 
 from engine import ROOT, STAGES, must, run
 from single import URI, status_of
-from world import until
+from world import compose_tool, until
 
 PROJECT = "knarr-rig-cluster"
 LARGE = random.Random(1).randbytes(3 << 20)
@@ -18,7 +17,7 @@ class Cluster:
     def __init__(self, *files):
         with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
             self.port, self.s3_port = one.getsockname()[1], other.getsockname()[1]
-        self.tool = [*(["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]), "-p", PROJECT]
+        self.tool = [*compose_tool(), "-p", PROJECT]
         self.environment = {
             **os.environ, "COMPOSE_FILE": ":".join(os.path.join(ROOT, "packaging/examples/cluster", file) for file in files),
             "KNARR_IMAGE": STAGES["knarr"], "KNARR_CLUSTER_TOOLS_IMAGE": STAGES["cluster-tools"],

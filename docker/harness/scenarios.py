@@ -7,6 +7,7 @@ import time
 
 from cluster import cluster, cluster_with_store
 from engine import must
+from reads import applications_read_locally
 from single import single, with_backups
 from takeover import site_is_lost
 from world import until
@@ -115,6 +116,7 @@ SCENARIOS = [
     ("the cluster's store takes the large files", cluster_with_store),
     ("a steady load", steady),
     ("both regions are cut off, and come back", partitioned),
+    ("applications read in their own region, also without the server", applications_read_locally),
     ("kill -9 of each part", killed),
     ("each part is paused", paused),
     ("slow and lossy links", slow),

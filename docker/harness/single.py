@@ -6,13 +6,12 @@
 import http.client
 import os
 import pathlib
-import shutil
 import socket
 import sys
 import tempfile
 
 from engine import ROOT, must, run
-from world import until
+from world import compose_tool, until
 
 NAME = "knarr-rig-single"
 URI = "viking://resources/a.txt"
@@ -91,8 +90,7 @@ class Project:
         self.compose("down", "--volumes", "--timeout", "1")
 
     def compose(self, *words):
-        tool = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
-        return must(*tool, "-p", NAME, "-f", self.file, *words, env=self.environment)
+        return must(*compose_tool(), "-p", NAME, "-f", self.file, *words, env=self.environment)
 
     def container(self, service):
         return self.compose("ps", "-q", service).split()[-1]

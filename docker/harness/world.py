@@ -29,6 +29,10 @@ def until(condition, what, seconds=TIMEOUT_SECONDS):
         time.sleep(0.2)
 
 
+def compose_tool():
+    return ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
+
+
 def has_containers():
     return bool(run("docker", "ps", "-aq", "--filter", "label=com.docker.compose.project=" + PROJECT).stdout)
 
@@ -42,8 +46,7 @@ class World:
         self.clients = None
 
     def compose(self, *words):
-        tool = ["docker-compose"] if shutil.which("docker-compose") else ["docker", "compose"]
-        return must(*tool, "-p", PROJECT, "-f", os.path.join(ROOT, "docker/compose.yaml"), *words,
+        return must(*compose_tool(), "-p", PROJECT, "-f", os.path.join(ROOT, "docker/compose.yaml"), *words,
                     env={**os.environ, **self.environment})
 
     def docker(self, verb, part, *words):
