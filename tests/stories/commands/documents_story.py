@@ -94,7 +94,7 @@ def test_the_status_shows_an_unplugged_disk(site):
 # The sections of these pages begin with the server of the recipes.
 TRANSCRIPTS = ["docs/users/%s.md" % name for name in ("files", "status", "checks", "versions", "restore", "promotion")]
 WHOLE_PAGES = ["docs/users/%s.md" % name for name in ("disks", "rules", "encryption", "access")]
-OWN_STORIES = "first-day", "application", "recipes", "access", "cluster", "openviking", "s3"
+OWN_STORIES = "first-day", "application", "recipes", "access", "cluster", "openviking", "regions", "s3"
 REFERENCE = ["README.md", *(page for page in sorted(glob.glob("docs/**/*.md", root_dir=project_path(), recursive=True))
                             if os.path.basename(page).removesuffix(".md") not in OWN_STORIES)]
 COMMAND = r"(?:sudo )?((?:%s) .*)" % "|".join(PROGRAMS)

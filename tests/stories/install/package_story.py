@@ -6,13 +6,10 @@ Each story begins with a new installation.  --record writes the output into the 
 import contextlib
 import os
 import re
-import subprocess
-import urllib.request
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from support import MIB, TIMEOUT_SECONDS, document, has, project_path, replace, until
+from support import document, has, project_path, replace, until
 from support.documents import beginning, recipes, services_for, title_of
 from support.machine import machine_of
 from support.transcript import Shell, steps_of
@@ -93,7 +90,7 @@ MISUSED = {"cluster join LINE": "the line is damaged"}
 
 @pytest.fixture(scope="module")
 def machine(build):
-    with machine_of(build, "sudo curl openssl rclone rsync nginx-light python3-venv python3-boto3 python3-zmq python3-msgpack") as machine:
+    with machine_of(build, "sudo ca-certificates curl openssl rclone rsync nginx-light python3-venv python3-boto3 python3-zmq python3-msgpack") as machine:
         until(machine.has_booted, "the boot")
         machine.shell(USERS)
         machine.share_network()
@@ -322,41 +319,26 @@ def test_the_page_for_applications_works_with_the_package(shell):
     assert run_ok(shell, ".venv/bin/python -c 'import knarr; print(next(knarr.Client().changes(\"s3://photos\")).name)'") == "2026/hello.txt\n"
 
 
-def test_a_web_server_beside_a_worker_serves_whole_files_and_nothing_else(machine, shell):
-    def status_of(path):
-        return run_ok(shell, "curl -s --path-as-is -o /dev/null -w '%%{http_code}' 'http://localhost:8080/%s'" % path).strip()
-
-    def download():
-        with urllib.request.urlopen("http://127.0.0.1:8080/busy", timeout=TIMEOUT_SECONDS) as answer:
-            return answer.read()
-
-    shell.compare(beginning + next(recipe for recipe in recipes if recipe.startswith("Serve files in a region")))
-    run_ok(shell, "sudo systemctl restart knarr-worker@eu")  # it leaves the directory's group and mode alone
-
-    # Two versions have the same size and the same beginning, so that the worker pulls only some blocks.
-    versions = [b"a" * 3000, b"b" * 2000, b"c" * 3 * MIB, b"c" * MIB + b"d" * MIB + b"e" * MIB, b"f" * 2 * MIB]
-    for number, content in enumerate(versions):
-        subprocess.run(machine.inside("tee", "/home/ann/version%d" % number, user="ann"), input=content, stdout=subprocess.DEVNULL, check=True)
-    run_ok(shell, "knarr put version0 photos/busy --wait")
-    seen = set()
-    with ThreadPoolExecutor() as pool:
-        writes = pool.submit(run_ok, shell, "(for n in $(seq 100); do knarr put version$((n % 5)) photos/busy --wait || exit; done)")
-        while not writes.done():
-            content = download()
-            assert content in versions, "a torn read of %d bytes" % len(content)
-            seen.add(versions.index(content))
-        writes.result()
-    assert len(seen) > 1
-
-    run_ok(shell, "knarr write private.txt --content private; knarr chmod 600 photos/2.jpg; knarr rm photos/3.jpg; knarr wait")
-    run_ok(shell, "sudo -u knarr sh -c 'cd /srv/eu/default/resources/photos && touch .knarr~1 && ln -s ../private.txt link'")
-    kit, version = (machine.shell("cd /srv/eu; find %s -type f" % pattern).split()[0] for pattern in (".knarr-kit-*", ".knarr-prior"))
-    for path in "", "2.jpg", "3.jpg", ".knarr~1", "link", "../private.txt", *(up * 3 + name for up in ("", "../", "%2e%2e/") for name in (kit, version)):
-        assert status_of(path) in ("400", "403", "404"), path
-    machine.output_of("cat", "/srv/eu/" + kit, user="www-data", code=1)
-    machine.output_of("cat", "/srv/eu/default/resources/photos/1.jpg", user="bob", code=1)
+def test_the_page_for_regions_works_with_the_package(machine, shell):
+    """The machine is both the server and the region."""
+    shell.compare(beginning + document("docs/users/regions.md"))
+    has(run_ok(shell, "sudo knarr-worker status"), "http://*:9000, for the server at https://storage.example.com:9443")
     run_ok(shell, "sudo systemctl stop knarr")
-    assert status_of("1.jpg") == "200"
+    until(lambda: "x-knarr-stale-ms" in run_ok(shell, 'curl -sf -D - -o again.jpg "$link" && cmp again.jpg photos/1.jpg'), "the outage")
+    server, region = (set(re.findall(r"gateway_unconfined missing=(\w+)", machine.output_of("journalctl", "-u", unit)))
+                      for unit in ("knarr", "knarr-worker@eu"))
+    assert region == server, "the unit keeps the region's gateway from confining itself"
+
+
+def test_a_join_checks_a_region_with_the_rights_of_its_service(shell):
+    shell.compare(beginning + document("docs/users/regions.md").split("\n## Add a region")[0])
+    run_ok(shell, "sudo knarr backup add eu --worker --serve photos --host storage.example.com >invitation")
+    run_ok(shell, "sudo install -m 600 s3.key /etc/knarr/own.key")
+    join = "sudo knarr-worker join - <invitation --tls-cert /etc/knarr/s3.crt --tls-key /etc/knarr/own.key --listen "
+    has(shell.run(join + "'*:443'")[1], "port 443", "runs as the user knarr")
+    has(shell.run(join + "'*:9000'")[1], "cannot read /etc/knarr/own.key", "runs as the user knarr")
+    run_ok(shell, "sudo chown knarr /etc/knarr/own.key && " + join + "'*:9000'")
+    until(lambda: shell.run("curl -sf https://storage.example.com:9000/minio/health/ready")[0] == 0, "the region answers")
 
 
 def serves_photos(shell):

@@ -185,6 +185,8 @@ def test_each_mistake_is_named_and_keeps_the_line_valid(site):
         (("--server-url", "https://127.0.0.1:%d" % closed), "is the port open?"),
     ]:
         has(server.refusal(*words), cause)
+    for url in "https://", "https:/a", "http://a b", "http://ann@a", "http://a/b", "ftp://a", "http://" + "a" * 300:
+        has(site.run("join", server.line.replace(server.url, url), name="knarr-worker").stderr.decode(), "not a complete line")
     assert not os.path.exists(site.path("eu"))
     site.knarr("status", "--listen", server.listen, name="knarr-worker", code=2)
     server.join("--listen", server.listen, *trusted)
