@@ -204,7 +204,8 @@ class Clients:
         command = threading.Thread(target=self.home.run, args=("access", "revoke", register.name))
         with self.changing(register, None):
             command.start()
-            until(lambda: self.ask({}, HOME, key, "HEAD", "/photos", statuses=(200, 403)).status == 403, "the key has ended")
+            until(lambda: (reply := self.ask({}, HOME, key, "HEAD", "/photos", statuses=(200, 403))) and reply.status == 403,
+                  "the key has ended")
         command.join()
 
     @contextlib.contextmanager
