@@ -137,6 +137,8 @@ on_new_rows(void *arg, struct envelope *envelope)
     if (!m->is_last)
         self->board->is_current = false;
     store_put_rows(self, body_view(envelope_body(envelope)));
+    if (!self->store.catalog)
+        return;
     cursor_print(&cursor, self->store.cursor);
     self->lineage = cursor.lineage;
     if (!m->is_last)
@@ -283,7 +285,7 @@ region_after_batch(void *arg)
         host_wake_at(self->host, 0);
     if (fibers_resume(&self->hashes))
         host_wake_at(self->host, 0);
-    if (self->is_dirty)
+    if (self->is_dirty || (self->store.is_lossy && clock_ms() >= self->store.lossy_until_ms))
         store_save(self);
     if (host_is_stopping(self->host))
         return;
@@ -301,6 +303,7 @@ region_close(void *arg)
 
     gateways_stop(self->gateways, 0);
     if (self->board) {
+        self->store.lossy_until_ms = 0;
         store_save(self);
         store_close(self);
     }

@@ -23,6 +23,8 @@ struct store {
     char cursor[CURSOR_BYTES];
     uint64_t seq;           /* of the last complete rows */
     uint64_t asked_wall_ms; /* as on the board */
+    bool is_lossy;          /* see store.c */
+    uint64_t lossy_until_ms;
 };
 
 struct region {

@@ -1,8 +1,12 @@
 /*
  * store - a catalog in the backup's place, beside the index of its manifest.
  *
- * A commit needs no sync, so it survives the end of the worker, but a power cut may take the last
- * seconds. Only a new grant is synced, since the server relies on a revoked key staying revoked.
+ * While rows arrive, a commit is not synced, because the sync would wait for the backup's writes. A
+ * power cut may then take changes that clients have seen. So the store is durably marked as *lossy*
+ * for that time, and one that is opened with the mark serves nothing before the server has answered.
+ * Test: a_region_that_may_have_lost_rows_waits_for_the_server, in region_story.py.
+ *
+ * A new grant is always synced, since the server relies on a revoked key staying revoked.
  */
 #include "actors/region/region_internal.h"
 
@@ -23,6 +27,7 @@
 #define SAVED_HOLDS "holds"
 #define SAVED_SEQ "seq"
 #define SAVED_ASKED "asked"
+#define SAVED_LOSSY "lossy"
 
 enum { RETRY_MS = 30000 }; /* after repeated failures, as on a full disk */
 
@@ -94,7 +99,8 @@ load(struct region *self)
     grant_init(&store->grant, view_of(grant));
     snprintf(store->cursor, sizeof store->cursor, "%s", cursor);
     store->seq = catalog_number(store->catalog, SAVED_SEQ);
-    store->asked_wall_ms = catalog_number(store->catalog, SAVED_ASKED);
+    if (!catalog_number(store->catalog, SAVED_LOSSY))
+        store->asked_wall_ms = catalog_number(store->catalog, SAVED_ASKED);
     holds_unpack(&self->holds, bytes_view(&holds), self->question + 1);
     self->is_dirty = true; /* holds may have come while the store was closed */
     self->board->holds_tree = holds_have_tree(&self->holds);
@@ -155,6 +161,8 @@ store_save(struct region *self)
 {
     struct store *store = &self->store;
     [[gnu::cleanup(bytes_free)]] struct bytes holds = {};
+    const bool is_lossy = clock_ms() < store->lossy_until_ms;
+    const bool needs_sync = !is_lossy || !store->is_lossy;
     struct report report;
 
     self->is_dirty = false;
@@ -166,8 +174,11 @@ store_save(struct region *self)
     catalog_note_bytes(store->catalog, SAVED_CURSOR, view_of(store->cursor));
     catalog_note_number(store->catalog, SAVED_SEQ, store->seq);
     catalog_note_number(store->catalog, SAVED_ASKED, store->asked_wall_ms);
+    catalog_note_number(store->catalog, SAVED_LOSSY, store->is_lossy = is_lossy);
     if (catalog_checkpoint(store->catalog, 0, &report) != DONE)
         fail(self, &report);
+    else if (needs_sync)
+        catalog_sync(store->catalog);
 }
 
 void
@@ -214,7 +225,10 @@ store_put_rows(struct region *self, struct view items)
 {
     struct message message;
 
-    while (items.length > 0 && message_next(&items, &message))
+    self->store.lossy_until_ms = clock_ms() + FRESH_MS;
+    if (!self->store.is_lossy)
+        store_save(self);
+    while (self->store.catalog && items.length > 0 && message_next(&items, &message))
         if (message.tag == ITEM && !path_flaw(message.item.path) &&
             message.item.attributes.length <= ATTRIBUTES_BYTES)
             put_row(self, &message.item);

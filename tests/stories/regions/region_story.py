@@ -339,6 +339,18 @@ def test_reads_go_on_during_an_outage_also_after_a_crash(site):
     same((reply.body, reply.headers["x-knarr-stale-ms"]), (b"new", None))
 
 
+@pytest.mark.parametrize("how, status", [(signal.SIGTERM, 200), (signal.SIGKILL, 503)])
+def test_a_region_that_may_have_lost_rows_waits_for_the_server(site, how, status):
+    """The worker cannot tell a kill from a power cut, which takes commits that were not synced."""
+    _, eu = region_with_objects(site)
+    eu.stop(how)
+    eu.cut()
+    eu.start()
+    same(eu.client().ask("GET", "/photos/other").status, status)
+    eu.mend()
+    same(eu.locally(lambda: until(lambda: eu.client().ask("GET", "/photos/other").status == 200, "the object")), True)
+
+
 def test_no_read_fails_when_the_line_falls_silent(site):
     home, eu = region_with_objects(site)
     app = eu.client()
