@@ -68,6 +68,35 @@ content_end_ns(const struct message_segment *head, const struct message_item *pr
     return head->clock_ns - MIN(kept_ns, head->clock_ns);
 }
 
+/*
+ * Return true if a present row may need content that we have found without an item. Otherwise:
+ *
+ *     1. A client removes /a. The full place makes a prior of it, but no segment fits.
+ *     2. We crash. The manifest has /a as a present file again, and no old row leads to the prior.
+ *     3. We give up a month before the tombstone comes again, and the newest version goes with it.
+ *
+ * Test: a_prune_spares_a_version_whose_end_a_crash_has_lost, in backup_months_test.c.
+ */
+static bool
+may_serve_present_row(struct manifest *manifest, const struct item *prior)
+{
+    const struct item_search chain = { ITEMS_CHAIN_COPIES, .number = prior->copy.chain,
+        .limit = SIZE_MAX };
+    struct bytes found = {};
+    struct item twin = {};
+    bool is_found = false;
+
+    if (prior->row.end_ns != UNKNOWN_NS)
+        return false;
+    manifest_find(manifest, &prior->copy, 0, COPIES_MAX, &found);
+    if (prior->copy.chain != 0)
+        catalog_items(manifest->index, &chain, &found);
+    for (struct view rest = bytes_view(&found); item_next(&rest, &twin);)
+        is_found |= !item_is_history(&twin);
+    bytes_free(&found);
+    return is_found;
+}
+
 /* As prune_covers_content(). `rows` gets the number of old rows that we had to read. */
 static bool
 covers_content(struct manifest *manifest, const struct prune_scope *scope, const struct item *prior,
@@ -90,7 +119,8 @@ covers_content(struct manifest *manifest, const struct prune_scope *scope, const
     item_fini(&old);
     if (*rows > 0)
         return is_covered;
-    return prune_reaches(scope, prior->row.origin, content_end_ns(&manifest->head, &prior->row));
+    return prune_reaches(scope, prior->row.origin, content_end_ns(&manifest->head, &prior->row)) &&
+        !may_serve_present_row(manifest, prior);
 }
 
 bool

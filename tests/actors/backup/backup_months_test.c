@@ -169,6 +169,24 @@ a_scan_does_not_miss_a_month_that_a_full_place_has_given_up(void)
     end_backup();
 }
 
+/* The shell does what the full place did before the crash. See may_serve_present_row(). */
+static void
+a_prune_spares_a_version_whose_end_a_crash_has_lost(void)
+{
+    begin_with_months(12);
+    live_until_december();
+    change("/b", "fresh");
+    pass(0);
+    stop_backup();
+    check(in_place("mv b .knarr-prior/$(sha256sum <b | cut -c-64)"));
+    start_backup();
+    count_bad_versions(); /* the scan finds the prior */
+    pass(0);
+    prune_before(now_ns - DAY_NS);
+    check(keeps("fresh"));
+    end_backup();
+}
+
 static void
 a_scan_misses_a_months_content_that_is_gone(void)
 {
@@ -363,6 +381,8 @@ a_point_stays_while_somebody_reads_it(void)
 }
 
 static const struct test tests[] = {
+    { "a prune spares a version whose end a crash has lost",
+        a_prune_spares_a_version_whose_end_a_crash_has_lost },
     { "a point stays while somebody reads it", a_point_stays_while_somebody_reads_it },
     { "a file that can never fit costs no month", a_file_that_can_never_fit_costs_no_month },
     { "a file that can never fit does not cost the last point",
