@@ -310,8 +310,8 @@ conf_same_place(const struct conf_backend *was, const struct conf_backend *is)
         strcmp(was->kind, is->kind) == 0 && strcmp(was->place, is->place) == 0;
     const bool has_same_retention = was->max_bytes == is->max_bytes && was->refill == is->refill &&
         was->keep_days == is->keep_days && was->keep_months == is->keep_months;
-    const bool has_same_writes =
-        was->receives == is->receives && was->is_encrypted == is->is_encrypted;
+    const bool has_same_writes = was->receives == is->receives &&
+        was->is_encrypted == is->is_encrypted && was->is_narrow == is->is_narrow;
 
     if (!has_same_address || !has_same_retention || !has_same_writes)
         return false;

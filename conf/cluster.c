@@ -10,6 +10,7 @@
 #include "conf/authorized_keys.h"
 #include "conf/conf.h"
 #include "conf/policy.h"
+#include "conf/served.h"
 #include "conf/text/schema.h"
 
 #include <errno.h>
@@ -233,6 +234,8 @@ visit_backup(struct visitor visitor, const struct conf *conf, const struct conf_
     visit_number(&visitor, "keep_months", backup->keep_months);
     visit_number(&visitor, "encryption", conf->encrypts && backup->is_encrypted);
     visit_number(&visitor, "excludes", policies_digest(backup->excludes));
+    if (backup->is_narrow)
+        visit_number(&visitor, "only_served", narrow_digest(conf, backup));
     free(prefix);
 }
 

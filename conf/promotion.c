@@ -38,6 +38,8 @@ check_backup(const struct conf *conf, const struct conf_backend *backup, bool is
 {
     const char *name = backup->name;
 
+    if (backup->is_narrow)
+        return UNSUITED("it has only the buckets that it serves");
     if (backup_has_worker(backup))
         return REFUSE("a worker keeps '%s', so promote it on that machine: %sgive the worker's "
                       "directory with --location; " ADVICE "see " CMD

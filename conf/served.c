@@ -5,6 +5,8 @@
 #include "base/names/path.h"
 #include "conf/gateway/key_list.h"
 
+#include <xxhash.h>
+
 #define SETTINGS_DIRECTORY "/" GATEWAY_ACCOUNT "/" BUCKETS_SCOPE "/" SETTINGS_BUCKET "/"
 
 /* Beside its name and its record, a key takes at most this much of the grant. */
@@ -63,6 +65,41 @@ served_confines(struct served self, const struct conf_s3_key *key)
         if (!served_has_bucket(self, view_of(*bucket)))
             return false;
     return self.buckets && strcmp(key->account, self.account) == 0;
+}
+
+/* ---- a backup with nothing else -------------------------------------------------------------- */
+
+static bool
+is_above_served(struct served self, struct view path)
+{
+    if (view_is(path, "/") || path_is_under(view_of(SETTINGS_DIRECTORY "*"), path))
+        return true;
+    return skip(&path, "/") && skip(&path, self.account) &&
+        (path.length == 0 || view_is(path, "/" BUCKETS_SCOPE));
+}
+
+bool
+narrow_leaves_out(const struct conf *conf, const struct conf_backend *backup, struct view path)
+{
+    return backup->is_narrow && !served_has_path(served_by(conf, backup), path);
+}
+
+bool
+narrow_hides(const struct conf *conf, const struct conf_backend *backup, struct view path)
+{
+    return narrow_leaves_out(conf, backup, path) && !is_above_served(served_by(conf, backup), path);
+}
+
+uint64_t
+narrow_digest(const struct conf *conf, const struct conf_backend *backup)
+{
+    const char *account = conf->default_account;
+    uint64_t digest = 0;
+
+    for (char *const *bucket = backup->served; backup->is_narrow && *bucket; bucket++)
+        digest +=
+            XXH3_64bits_withSeed(*bucket, strlen(*bucket), XXH3_64bits(account, strlen(account)));
+    return digest;
 }
 
 /* ---- the server's side ----------------------------------------------------------------------- */

@@ -39,6 +39,16 @@ bool served_has_settings(struct served, struct view path);
 /* Return true if the key opens nothing else. */
 bool served_confines(struct served, const struct conf_s3_key *);
 
+/*
+ * A *narrow* backup ("only_served") gets the served paths and the directories above them. All other
+ * paths are *hidden* from it: it must not learn that they exist, and so says nothing about them.
+ */
+bool narrow_hides(const struct conf *, const struct conf_backend *, struct view path);
+/* Like narrow_hides(), but also true for the directories above, which have hidden paths, too. */
+bool narrow_leaves_out(const struct conf *, const struct conf_backend *, struct view path);
+/* Return a number that changes with the hidden paths; 0 for any other backup. The catalog stores it. */
+uint64_t narrow_digest(const struct conf *, const struct conf_backend *);
+
 /* Return the text of the grant, on the heap. `key_list` may be NULL. */
 char *grant_print(const struct conf *, struct served, json_t *key_list);
 

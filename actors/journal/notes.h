@@ -107,6 +107,9 @@ uint64_t journal_lacking_seq(struct catalog *, const char *path);
  */
 void journal_note_may_have_missing(struct catalog *, const char *backup, bool may_have);
 bool journal_may_have_missing(struct catalog *, const char *backup);
+/* Record up to which change a recovery has read a narrow backup; see history_conclude(). */
+void journal_note_recovered_seq(struct catalog *, const char *backup, uint64_t seq);
+uint64_t journal_recovered_seq(struct catalog *, const char *backup);
 /* Record whether the backup's next pass is the comparison after a recovery, and not a first copy. */
 void journal_note_awaits_comparison(struct catalog *, const char *backup, bool awaits);
 bool journal_awaits_comparison(struct catalog *, const char *backup);

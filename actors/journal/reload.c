@@ -99,13 +99,13 @@ on_reconfigured(void *arg, struct envelope *envelope)
 
 /* Return true if the new settings need no new pass over the existing files. */
 static bool
-gets_same_files(const struct conf_backend *was, const struct conf_backend *is,
-    const struct journal_backup *backup)
+gets_same_files(const struct conf *old, const struct conf_backend *was,
+    const struct conf_backend *is, const struct journal_backup *backup)
 {
     const bool keeps_history = was->has_history == is->has_history &&
         (is->has_history || was->serves_reads == is->serves_reads);
-    const bool may_lack_excluded = !backup->is_fresh && was->excludes &&
-        policies_digest(was->excludes) != policies_digest(is->excludes);
+    const bool may_lack_excluded = !backup->is_fresh && (was->excludes || was->is_narrow) &&
+        rules_excludes_digest(old, was) != rules_excludes_digest(old->next, is);
 
     return keeps_history && !may_lack_excluded;
 }
@@ -139,7 +139,7 @@ match(struct journal *self, const struct conf_backend *is, const struct journal_
     if (!was || !catalog_backup_find(self->catalog, is->name, &row) || row.id != self->ids[b])
         return;
     keeps_place = conf_same_place(was, is) && !row.retired && !feed_down_reason(self, b);
-    if (keeps_place && gets_same_files(was, is, backup) && !may_lack_redirected(old, b, is) &&
+    if (keeps_place && gets_same_files(old, was, is, backup) && !may_lack_redirected(old, b, is) &&
         !root_keys_have_changed(old->keys, old->next->keys))
         *actor = *feed = b;
     else if (was->receives && is->receives && !backup->is_fresh && !self->backups[b].is_fresh)

@@ -95,6 +95,8 @@ take_result(struct journal *self, unsigned b, const char *path, const struct mes
         extras_found(self, b, path, m->size, EXTRA_FILE);
     else if (feed_take_result(self, b, path, m) && m->moved_copy)
         config_apply_count_moved(self);
+    if (feed_hides(self, b, path))
+        return;
     if (m->kind == RESULT_ROW && m->content_id != 0)
         holders_take_result(self, b, path, m);
     if (m->orphaned && rows_is_current(self, path, m->position, &row))

@@ -17,6 +17,10 @@
  *     P2  If backups disagree about the time of a change, the later date counts, because an
  *         intruder gains only from an early one.
  *     P3  No backup can hide a version of which another backup is certain.
+ *
+ * The page of a narrow backup (conf/served.h) must come with a zeroed span. Its points lack the other
+ * paths, and even its own buckets for the times at which it did not serve them. Without points, each
+ * row speaks only for its own change, and a missing row says nothing.
  */
 #include "actors/manifest/query.h"
 

@@ -6,6 +6,7 @@
 #include "base/names/path.h"
 #include "base/placeholder.h"
 #include "conf/policy.h"
+#include "conf/served.h"
 
 #include <stdlib.h>
 
@@ -15,6 +16,7 @@ enum { DAY_MS = 86400000 };
 enum { OVERHEAD_BYTES = 512, OVERHEAD_PARTS = 1024 };
 
 static const char limit_rule[] = "built-in rule: the file does not fit into max_bytes";
+static const char narrow_rule[] = "only_served: the backup gets only the buckets that it serves";
 static const char uploads_rule[] = "built-in rule: unfinished S3 uploads stay on the primary";
 
 static bool
@@ -41,6 +43,8 @@ rules_cache_exclusion(const struct conf *conf, unsigned backup, const char *path
 
     if (is_upload(path) && !conf->backups[backup].is_standby)
         return uploads_rule;
+    if (narrow_leaves_out(conf, &conf->backups[backup], view_of(path)))
+        return narrow_rule;
     if (exclude)
         return exclude->text;
     return is_above_limit(&conf->backups[backup], size) ? limit_rule : NULL;
@@ -73,11 +77,13 @@ rules_redirect(const struct conf *conf, const char *path, uint64_t size,
 uint64_t
 rules_targets(const struct conf *conf, uint64_t receivers, const struct subject *s)
 {
-    if (s->is_directory || s->kind == MKDIR || s->kind == REMOVE_TREE)
-        return receivers;
+    const bool is_directory = s->is_directory || s->kind == MKDIR || s->kind == REMOVE_TREE;
+    const char *path = s->kind == RENAME ? s->to : s->path;
+
     for (unsigned b = 0; b < conf->backup_count; b++)
         if ((receivers >> b & 1) &&
-            rules_exclusion(conf, b, s->kind == RENAME ? s->to : s->path, s->size))
+            (is_directory ? narrow_leaves_out(conf, &conf->backups[b], view_of(path))
+                          : rules_exclusion(conf, b, path, s->size) != NULL))
             receivers &= ~(UINT64_C(1) << b);
     return receivers;
 }
@@ -115,11 +121,21 @@ rules_redirect_targets(const struct conf *conf, const char *path, uint64_t size)
     return rules_redirect(conf, path, size, &targets) ? targets->set : 0;
 }
 
+/* Return false if a renamed directory certainly takes no file into or out of a narrow backup. */
+static bool
+may_cross_served(const struct conf *conf, const struct conf_backend *backup, struct view directory,
+    struct view to)
+{
+    return (narrow_leaves_out(conf, backup, directory) || narrow_leaves_out(conf, backup, to)) &&
+        !(narrow_hides(conf, backup, directory) && narrow_hides(conf, backup, to));
+}
+
 bool
 rules_differ_after_rename(const struct conf *conf, const char *directory, const char *to)
 {
     for (unsigned b = 0; b < conf->backup_count; b++)
-        if (policies_distinguish(conf->backups[b].excludes, directory, to))
+        if (policies_distinguish(conf->backups[b].excludes, directory, to) ||
+            may_cross_served(conf, &conf->backups[b], view_of(directory), view_of(to)))
             return true;
     return policies_distinguish(conf->redirects, directory, to);
 }
@@ -155,7 +171,13 @@ rules_has_excludes(const struct conf *conf, unsigned backup)
     for (size_t i = 0; i < conf->redirect_count; i++)
         if (!(conf->redirect_targets[i].set >> backup & 1))
             return true;
-    return conf->backups[backup].excludes;
+    return conf->backups[backup].excludes || conf->backups[backup].is_narrow;
+}
+
+uint64_t
+rules_excludes_digest(const struct conf *conf, const struct conf_backend *backup)
+{
+    return policies_digest(backup->excludes) + narrow_digest(conf, backup);
 }
 
 /* The first rule that matches decides, so each rule counts together with those before it. */
@@ -234,6 +256,18 @@ sample_directory(void *sampling, const char *directory)
         policies_each_extension(policies_at(self->conf, i), sample_extension, self);
 }
 
+static void
+sample_served(struct sampling *self, const struct conf_backend *backup)
+{
+    for (char *const *bucket = backup->served; backup->is_narrow && *bucket; bucket++) {
+        char *directory =
+            memory_print("/%s/" BUCKETS_SCOPE "/%s", self->conf->default_account, *bucket);
+
+        sample_directory(self, directory);
+        free(directory);
+    }
+}
+
 void
 rules_each_sample(const struct conf *conf, const char *top, sample_visitor *visit, void *context)
 {
@@ -242,6 +276,8 @@ rules_each_sample(const struct conf *conf, const char *top, sample_visitor *visi
     sample_directory(&self, top);
     for (size_t i = 0; i <= conf->backup_count; i++)
         policies_each_path(policies_at(conf, i), sample_directory, &self);
+    for (size_t b = 0; b < conf->backup_count; b++)
+        sample_served(&self, &conf->backups[b]);
 }
 
 /* ---- who may acknowledge alone --------------------------------------------------------------- */
@@ -300,7 +336,8 @@ rules_health_facts(const struct conf *conf, struct backup_facts backups[BACKUPS_
         backups[b] = (struct backup_facts){ .name = conf->backups[b].name,
             .purpose = purpose_of(&conf->backups[b]),
             .away_ms = conf->backups[b].away_days * DAY_MS,
-            .is_at_worker = backup_has_worker(&conf->backups[b]) };
+            .is_at_worker = backup_has_worker(&conf->backups[b]),
+            .is_narrow = conf->backups[b].is_narrow };
     return (struct health_facts){ .knows_all_backups = true,
         .backups = backups,
         .backup_count = conf->backup_count,

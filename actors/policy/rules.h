@@ -8,6 +8,9 @@
  * Policies apply to files, by the path and the size after the change. A backup that excludes a file
  * still gets its row. So the backup removes a file that has grown over a limit.
  *
+ * A narrow backup (conf/served.h) excludes all files outside its buckets, and gets no row for them.
+ * Nor is it a target for such a directory.
+ *
  * All backups except the targets exclude a redirected file. All backups exclude the files of
  * unfinished S3 uploads (base/names/object.h), and no redirect applies to these files.
  */
@@ -59,6 +62,8 @@ const char *rules_exclusion(const struct conf *, unsigned backup, const char *pa
 const char *rules_cache_exclusion(const struct conf *, unsigned backup, const char *path,
     uint64_t size);
 bool rules_has_excludes(const struct conf *, unsigned backup); /* for some file */
+/* Return a number that changes with the backup's own excludes, or 0. The catalog stores this number. */
+uint64_t rules_excludes_digest(const struct conf *, const struct conf_backend *);
 
 enum { NOTHING_WITHHELD = 1 };
 /*

@@ -10,6 +10,7 @@
 #include "backends/backend.h"
 #include "backends/request.h"
 #include "base/health/remedy.h"
+#include "conf/served.h"
 #include "transport/link.h"
 
 #include <sys/param.h>
@@ -110,14 +111,20 @@ send_bytes(struct supply *self, struct bytes *take, struct view hash)
 
 /* ---- reading ------------------------------------------------------------------------------- */
 
+static enum outcome
+refuse_excluded(const struct supply *self, struct report *report)
+{
+    return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
+        "the rules exclude %s from this backup", path_excerpt(self->wanted.path).text);
+}
+
 /* A backup may ask for a file just after a new rule has excluded it. That shows no damage. */
 static enum outcome
 refuse(const struct supply *self, struct report *report)
 {
     if (self->kind == PULL_CONTENT && !self->is_old &&
         rules_exclusion(self->conf, self->backup, self->wanted.path, self->wanted.row.size))
-        return report_set(report, REFUSED, CAUSE_INVALID_OPERATION,
-            "the rules exclude %s from this backup", path_excerpt(self->wanted.path).text);
+        return refuse_excluded(self, report);
     return report_wrong_content(report, "primary", self->wanted.path);
 }
 
@@ -552,6 +559,10 @@ supply_job(struct fiber *fiber, void *owner, void *arg, struct report *report)
         self->head.left > self->wanted.row.size || self->wanted.row.size > INT64_MAX)
         outcome =
             report_set(report, REFUSED, CAUSE_INVALID_ARGUMENT, "the offset or the size is wrong");
+    /* We must not even look, or the answer would tell whether the file exists. */
+    if (outcome == DONE &&
+        narrow_leaves_out(self->conf, &self->conf->backups[self->backup], self->wanted.row.path))
+        outcome = refuse_excluded(self, report);
     if (outcome == DONE)
         outcome = (self->blocks.length > 0 ? supply_blocks : supply_file)(self, &read, report);
     if ((outcome != DONE || self->kind != PULL_CONTENT) && !self->is_cancelled &&

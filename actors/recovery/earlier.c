@@ -168,7 +168,7 @@ earlier_span(const struct recovery_run *run, struct recovery_source *source)
     struct history_span span;
 
     history_page(&(struct history){ .manifest = &source->manifest }, &query, &page);
-    span = page.span;
+    span = source_is_narrow(source) ? (struct history_span){} : page.span;
     history_page_fini(&page);
     return span;
 }
@@ -203,6 +203,8 @@ add_versions(struct earlier *self, const char *path, enum history_scope scope)
             page->span.reached_ns = MAX(page->span.reached_ns, source->idle_until_ns);
             if (!authenticate_page(self->run, source, page, &query))
                 history_page_fini(page);
+            if (source_is_narrow(source)) /* see past.h */
+                page->span = (struct history_span){};
         }
         fiber_pause(self->fiber);
     } while (self->run->outcome == DONE &&
@@ -268,6 +270,29 @@ refuse_without_versions(const struct earlier *self, struct report *report)
                          : "no backup that was seen keeps versions");
 }
 
+/* Refuse a time for which only narrow backups were read, unless they may tell it. */
+static enum outcome
+check_narrow(const struct earlier *self, struct report *report)
+{
+    const struct recovery_source *narrow = nullptr;
+
+    for (size_t i = 0; i < self->count; i++) {
+        const struct recovery_source *source = &self->backups[i];
+
+        if (source_tells_past(self->run, source))
+            return DONE;
+        if (source->has_rows && source_is_narrow(source) && !self->run->destination->extraction &&
+            (!self->run->named || source == self->run->named))
+            narrow = source;
+    }
+    if (!narrow)
+        return DONE;
+    return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+        "nothing can be recovered for that time: '%s' has only the buckets that it serves, so it "
+        "cannot tell which other files existed. To copy its files into a directory, add --to",
+        narrow->name);
+}
+
 /* Return a clause on the heap that says where the history begins, if that is after the time; or "". */
 static char *
 describe_beginning(const struct earlier *self)
@@ -300,6 +325,8 @@ conclude(struct earlier *self, struct report *report)
     for (size_t i = 0; i < self->count && (self->row_count == 0 || lacks_versions(self)); i++)
         if (self->backups[i].has_forged_past)
             return refuse_forged(self, &self->backups[i], report);
+    if (check_narrow(self, report) != DONE)
+        return REFUSED;
     if (lacks_versions(self))
         return refuse_without_versions(self, report);
     if (self->row_count == 0)

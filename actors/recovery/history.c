@@ -407,7 +407,8 @@ warn_of_filling(struct recovery_run *self)
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count; i++) {
         const struct recovery_source *source = &self->sources[i];
 
-        if (source->has_rows && !source->has_gap && !source->is_filling)
+        if (source->has_rows && !source->has_gap && !source->is_filling &&
+            !source_is_narrow(source))
             return;
         filling = source->has_rows && source->is_filling ? source : filling;
     }
@@ -416,6 +417,40 @@ warn_of_filling(struct recovery_run *self)
             "'%s' has not finished its first copy or comparison, so any number of files may be "
             "missing",
             filling->name);
+}
+
+/* Return true if the operator has asked for no more than a narrow backup can have. */
+static bool
+expects_narrow(const struct recovery_run *self)
+{
+    const struct view scope = view_of(run_scope(self));
+
+    return run_drills_one_backup(self) ||
+        (path_is_in_buckets(scope) && path_is_in_buckets(path_parent(scope)));
+}
+
+/* Without a base or another backup, nothing even names the files that a narrow backup lacks. */
+static void
+warn_of_narrow(struct recovery_run *self)
+{
+    const struct recovery_source *const first = &self->sources[SOURCE_BACKUPS],
+                                        *const end = &self->sources[self->source_count];
+
+    for (const struct recovery_source *source = first; source < end; source++)
+        if (source->has_rows && !source->has_gap && !source_is_narrow(source) &&
+            (!run_time(self) || source_tells_past(self, source)))
+            return;
+    for (const struct recovery_source *source = first; source < end; source++) {
+        if (!source->has_rows || !source_is_narrow(source))
+            continue;
+        if (expects_narrow(self))
+            summary_note(self, NOTE_NARROW, NULL, source->name);
+        else
+            summary_warn(self,
+                "'%s' has only the buckets that it serves, and no complete backup was read, so all "
+                "other files are missing",
+                source->name);
+    }
 }
 
 /*
@@ -459,6 +494,8 @@ history_choose(struct recovery_run *self, struct report *report)
         warn_of_filling(self);
         note_unconfirmed(self);
     }
+    if ((!self->base || run_time(self)) && !self->is_recheck)
+        warn_of_narrow(self);
     if (run_writes(self))
         summary_open_log(self);
     return DONE;
@@ -621,7 +658,11 @@ has_lost_rows_after_base(const struct recovery_source *source)
  *     2. The server starts, and goes on with higher seqs.
  *     3. The disk returns. It seems merely to lag, so the server replaces its newer files.
  *
- * Test: a_recovery_from_an_outdated_backup_takes_no_file_from_a_newer_backup, in recover_story.py.
+ * The same would happen if we had got change 120 from a narrow backup, which lacks the changes of other
+ * paths. So its changes come back, but the history ends without them.
+ *
+ * Tests: a_recovery_from_an_outdated_backup_takes_no_file_from_a_newer_backup, in recover_story.py;
+ * a_disk_that_returns_after_a_recovery_still_has_its_later_files, in narrow_recovery_story.py.
  */
 void
 history_conclude(struct recovery_run *self)
@@ -643,7 +684,9 @@ history_conclude(struct recovery_run *self)
         destination->highest_seq = MAX(destination->highest_seq, last_seq_of(source));
         if (has_lost_rows_after_base(source))
             destination->passed_seq = MIN(destination->passed_seq, source->floor + 1);
-        if (source->has_rows && (source->backup || has_newest_state))
+        if (source->has_rows && source_is_narrow(source))
+            journal_note_recovered_seq(destination->catalog, source->name, MIN(seq, source->limit));
+        else if (source->has_rows && (source->backup || has_newest_state))
             recovered_seq = MAX(recovered_seq, MIN(seq, source->limit));
     }
     for (const struct recovery_source *source = self->sources;

@@ -50,6 +50,11 @@ in_place_check(struct recovery_run *self, struct report *report)
 
     if (!named->has_rows)
         return report_set(report, REFUSED, CAUSE_NOT_FOUND, "%s", note);
+    if (source_is_narrow(named))
+        return report_set(report, REFUSED, CAUSE_UNSUPPORTED,
+            "'%s' has only the buckets that it serves, so it cannot become the primary. Promote "
+            "another backup, or copy the files back: " CMD "knarr recover" CMD_END,
+            named->name);
     if (lacks_rows(self))
         return report_set(report, REFUSED, CAUSE_NOT_FOUND,
             "'%s' has just been the primary, and its list of files is not complete yet. Copy the "

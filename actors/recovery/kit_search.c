@@ -47,7 +47,7 @@ kit_search_read(struct fiber *fiber, void *owner, void *arg, struct report *repo
     struct kit kit = { .settings = NULL };
 
     offer->is_seen = source->answers = source_reach(run, source, fiber, report) == DONE;
-    if (!source->answers || !keys)
+    if (!source->answers || !keys || source_is_narrow(source))
         return DONE;
     if (check_other_keys(offer, place, run->conf, report) != DONE ||
         kit_read_sealed(place, keys, &offer->sealed, report) != DONE ||
@@ -61,7 +61,7 @@ kit_search_read(struct fiber *fiber, void *owner, void *arg, struct report *repo
 static bool
 has_other_kit(const struct recovery_run *run, const struct recovery_source *source)
 {
-    return source->kit.is_seen &&
+    return source->kit.is_seen && !source_is_narrow(source) &&
         !view_equal(bytes_view(&source->kit.sealed), bytes_view(&run->named->kit.sealed));
 }
 
@@ -117,7 +117,7 @@ kit_search_conclude(const struct recovery_run *run)
 
         self->seen |= (uint64_t) (source->kit.is_seen || source->marker.id[0])
             << source_index(run, source);
-        if (is_newer(run, source, best))
+        if (!source_is_narrow(source) && is_newer(run, source, best))
             best = source;
         if (self->path && source != run->named)
             compare_changes(run, source);

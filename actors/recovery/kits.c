@@ -148,7 +148,7 @@ kits_read(struct fiber *fiber, void *run, void *arg, struct report *report)
     struct recovery_source *source = arg;
     struct kit kit;
 
-    if (!kit_keys(self->conf))
+    if (!kit_keys(self->conf) || source_is_narrow(source))
         return DONE;
     if (kit_read(&kit, source_place(source, fiber), kit_keys(self->conf), report) != DONE) {
         note_kit(self, source, report->text);
@@ -233,7 +233,8 @@ check_key_copy(struct recovery_run *self)
             kit_keys(self->conf) ? "the copy has another key than the server"
                                  : "the server has no root key");
     for (unsigned i = SOURCE_BACKUPS; i < self->source_count && kit_keys(self->conf); i++)
-        check_disks(self, &self->sources[i]);
+        if (!source_is_narrow(&self->sources[i]))
+            check_disks(self, &self->sources[i]);
     self->summary.has_right_key_copy = self->summary.counts[NOTE_KEY_COPY] == 0;
     /* A disk that is away with an earlier key must not keep the status from ever being OK. */
     if (self->key_copy == kit_key_id(self->conf) && self->kit_count > 0 &&
@@ -247,7 +248,7 @@ kits_check_keys(struct recovery_run *self)
     const struct conf *conf = self->conf;
     char *advice = NULL;
 
-    if (kit_keys(conf) && self->kit_count == 0)
+    if (kit_keys(conf) && self->kit_count == 0 && !(self->named && source_is_narrow(self->named)))
         summary_note(self, NOTE_NO_KIT, NULL, "the server writes a kit when a backup opens");
     if (self->key_copy != 0)
         check_key_copy(self);

@@ -27,13 +27,13 @@ note_rollbacks(struct recovery_run *self)
     uint64_t reached_seq = 0;
 
     for (const struct recovery_source *source = first; source < end; source++)
-        if (source->has_rows)
+        if (source->has_rows && !source_is_narrow(source))
             reached_seq = MAX(reached_seq, MAX(source->highest, source->recovery_seq));
     for (struct message m; message_next(&rest, &m) && m.tag == DISK_KEY;)
         for (const struct recovery_source *source = first; source < end; source++)
             if (view_is(m.disk_key.backup, source->name) && !m.disk_key.is_other &&
                 m.disk_key.recovery_seq > reached_seq && source->has_rows && !source->has_gap &&
-                (source->recovery_ns > 0 || !source->is_filling))
+                !source_is_narrow(source) && (source->recovery_ns > 0 || !source->is_filling))
                 summary_warn(self,
                     "'%s' lacks changes that it once had, so it was rolled back, or is another "
                     "disk. To bring it up to date: " CMD "knarr verify --repair --on %s" CMD_END,

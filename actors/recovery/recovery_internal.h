@@ -201,6 +201,7 @@ enum note_kind {
     NOTE_UNKNOWN,
     NOTE_PENDING,
     NOTE_EXCLUDED,
+    NOTE_NARROW,
     NOTE_WITHHELD,
     NOTE_REKEYED,
     NOTE_UNSEEN,
@@ -306,6 +307,16 @@ static inline unsigned
 source_index(const struct recovery_run *run, const struct recovery_source *source)
 {
     return (unsigned) (source->backup - run->conf->backups);
+}
+
+/*
+ * Return true for a backup with only some buckets (conf/served.h). Its rows count, but it has no
+ * complete state, and its last change says nothing about the changes of other paths.
+ */
+static inline bool
+source_is_narrow(const struct recovery_source *source)
+{
+    return source->backup && (source->backup->is_narrow || source->marker.is_narrow);
 }
 
 /* Return true if the source has changes from a fork, which we leave out. */
@@ -442,11 +453,15 @@ run_seeks_newest(const struct recovery_run *self)
     return run_writes(self) && !run_is_consistent(self) && !run_time(self);
 }
 
-/* Return true if we trust the backup to say which files existed at the earlier time. */
+/*
+ * Return true if we trust the backup to say which files existed at the earlier time. A primary loses
+ * all other files, so a narrow backup may say that only for --to.
+ */
 static inline bool
 source_tells_past(const struct recovery_run *run, const struct recovery_source *source)
 {
-    return source->has_rows && !source->has_forged_past && (!run->named || source == run->named);
+    return source->has_rows && !source->has_forged_past && (!run->named || source == run->named) &&
+        (!source_is_narrow(source) || run->destination->extraction);
 }
 
 /* recovery.c. Any outcome but DONE ends the run. Returns true if the run goes on. */

@@ -577,8 +577,8 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
     if (outcome == DONE) {
         source->is_filling = !source->has_gap && head->cursor < head->since;
         source->verified_seq = 0;
-        source->recovery_ns =
-            !source->has_gap && head->recovery_ns > 0 && authenticate_point(self, source, fiber)
+        source->recovery_ns = !source->has_gap && head->recovery_ns > 0 &&
+                !source_is_narrow(source) && authenticate_point(self, source, fiber)
             ? head->recovery_ns
             : 0;
         source->highest = source->recovery_seq = source->recovery_ns ? head->recovery_seq : 0;

@@ -77,6 +77,7 @@ static const struct {
     [NOTE_PENDING] = { "pending", "on their way to a backup" },
     [NOTE_EXCLUDED] = { "excluded",
         "your rules send these files only to other backups, which were not read" },
+    [NOTE_NARROW] = { "only_served", "these backups have only the buckets that they serve" },
     [NOTE_WITHHELD] = { "withheld",
         "these access keys or bucket settings have changed since, so they were left out" },
     [NOTE_REKEYED] = { "rekeyed",

@@ -17,6 +17,7 @@
 #include "backends/shorthand.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/health/remedy.h"
 #include "base/log.h"
 #include "base/memory.h"
 
@@ -165,6 +166,25 @@ describe_backups(const struct server *s, const struct conf *conf, struct journal
     }
 }
 
+/* The backup would refuse its place (backends/place/ownership.c), and so be down after the reload. */
+static enum outcome
+check_extents(const struct conf *conf, struct catalog *catalog, struct report *report)
+{
+    for (const struct conf_backend *was = conf->backups; was < conf->backups + conf->backup_count;
+         was++) {
+        const struct conf_backend *is = conf_find_backup(conf->next, was->name);
+        struct catalog_backup row;
+
+        if (is && is->is_narrow != was->is_narrow && catalog_backup_find(catalog, is->name, &row) &&
+            row.place_id[0])
+            return report_set(report, REFUSED, CAUSE_CONFIG,
+                "\"only_served\" cannot change once '%s' has been filled. " ADVICE
+                "Add another backup with an empty directory, and then remove this one",
+                is->name);
+    }
+    return DONE;
+}
+
 /*
  * Check the next configuration against the catalog, and describe its backups. Runs in the journal's
  * thread. The supervisor leaves these fields alone until RECONFIGURED.
@@ -177,6 +197,8 @@ describe_next(void *context, struct catalog *catalog, struct journal_sources sou
     const char *lost = s->accepted.is_removal ? s->accepted.name : "";
 
     if (places_check_removed(s->conf, s->conf->next, lost, sources, catalog, report) != DONE)
+        return REFUSED;
+    if (check_extents(s->conf, catalog, report) != DONE)
         return REFUSED;
     if (s->keeps_coverage && places_check_coverage(s->conf, s->conf->next, catalog, report) != DONE)
         return REFUSED;

@@ -4,6 +4,9 @@
 #include "actors/worker/hub.h"
 #include "backends/read_ahead.h"
 #include "base/clock.h"
+#include "base/names/history_scope.h"
+#include "base/names/path.h"
+#include "conf/served.h"
 #include "transport/peer.h"
 
 #include <sys/param.h>
@@ -187,6 +190,35 @@ await_answer(struct backend *self, struct call *call, uint64_t silence_ms)
     }
 }
 
+/* In a listing above the buckets, `after` may be a hidden path. */
+bool
+proxy_may_list_past(const struct conf *conf, const struct conf_backend *backup,
+    const struct message_list_past *m)
+{
+    return m->scope == SCOPE_PATH ? !narrow_hides(conf, backup, m->path)
+                                  : !narrow_leaves_out(conf, backup, m->path);
+}
+
+/* All items in a question about the history have the same path. */
+static bool
+names_hidden_path(const struct backend *self, const struct call *call)
+{
+    const struct conf *conf = self->route && self->route->conf ? *self->route->conf : nullptr;
+    const unsigned b = conf ? conf_index_of(conf, self->route->backup) : 0;
+    struct view path = call->asked.path, question = bytes_view(&call->body);
+    struct message first;
+
+    if (!conf || b == conf->backup_count || !conf->backups[b].is_narrow)
+        return false;
+    if (call->asked.kind == ACCESS_HISTORY && message_next(&question, &first)) {
+        if (first.tag == LIST_PAST)
+            return !proxy_may_list_past(conf, &conf->backups[b], &first.list_past);
+        path = first.item.path;
+    }
+    return path.length > 0 && !path_is_internal(path) &&
+        narrow_hides(conf, &conf->backups[b], path);
+}
+
 /* Send a request, and wait for its answer. The caller frees the body of a successful listing. */
 static enum outcome
 ask(struct backend *self, struct fiber *fiber, struct call *call, struct report *report)
@@ -196,6 +228,11 @@ ask(struct backend *self, struct fiber *fiber, struct call *call, struct report 
         : self->route                                ? self->route->silence_ms
                                                      : 0;
 
+    if (names_hidden_path(self, call)) {
+        bytes_free(&call->body);
+        return report_set(report, REFUSED, CAUSE_NOT_FOUND,
+            "'%s' has only the buckets that it serves", self->name);
+    }
     call->asked.ticket = ++self->ticket;
     call->report = report;
     call->waiter = (struct waiter){ .pool = self->pool,

@@ -15,6 +15,9 @@
 #include "actors/runtime/mailbox.h"
 #include "backends/backend.h"
 
+struct conf;
+struct conf_backend;
+
 extern const struct backend_kind proxy_kind;
 
 /* An actor sends the requests from its own mailbox, and passes the answers to proxy_receive(). */
@@ -25,12 +28,17 @@ struct proxy_route {
     bool for_recovery;  /* the actor is `recovery`, not the verifier */
     bool is_unassigned; /* no journal runs, so the caller checks the place */
     bool is_far;        /* the backup is behind a network, so the proxy reads ahead; needs a pool */
-    uint64_t silence_ms;    /* without any answer, before a request fails; 0: no limit */
-    uint64_t first_ticket;  /* for a second handle of one backup */
+    uint64_t silence_ms;   /* without any answer, before a request fails; 0: no limit */
+    uint64_t first_ticket; /* for a second handle of one backup */
+    struct conf *const
+        *conf; /* or NULL. No request then names a path that it hides (conf/served.h) */
     struct backend *handle; /* set by open() */
 };
 
 void proxy_receive(struct backend *, struct envelope *);
+/* Return false if the question could tell a narrow backup about a hidden path. */
+bool proxy_may_list_past(const struct conf *, const struct conf_backend *,
+    const struct message_list_past *);
 /* Send an ACCESS_HISTORY. After DONE, the caller frees the answer. */
 enum outcome proxy_ask_history(struct backend *, struct fiber *, struct view question,
     struct bytes *answer, struct report *);

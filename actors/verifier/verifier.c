@@ -399,7 +399,9 @@ handle_new(struct verifier *verifier, unsigned b)
     char name[MAILBOX_NAME_BYTES];
     struct report ignored;
 
-    self->route = (struct proxy_route){ .host = verifier->host, .backup = backup->serial };
+    self->route = (struct proxy_route){ .host = verifier->host,
+        .backup = backup->serial,
+        .conf = &verifier->conf };
     strcpy(self->route.mailbox, backup_mailbox(backup, name));
     self->verifier = verifier;
     self->form = form; /* the handle holds the keys */
@@ -510,6 +512,14 @@ on_browse(void *arg, struct envelope *envelope)
         browse_refuse(self->host, m->request, RETRY, &replaced);
 }
 
+static bool
+is_narrow(const struct backup_handle *self)
+{
+    const struct conf *conf = self->verifier->conf;
+
+    return conf->backups[conf_index_of(conf, self->route.backup)].is_narrow;
+}
+
 static void
 on_verify_copy(void *self, struct envelope *envelope)
 {
@@ -523,6 +533,11 @@ on_verify_copy(void *self, struct envelope *envelope)
 
     if (!handle || path_flaw(m->path) || handle->questions >= QUESTIONS_MAX)
         return;
+    if (is_narrow(handle)) { /* it has no encrypted copy, and could test a stolen one */
+        report_set(&report, REFUSED, CAUSE_INVALID_OPERATION, "this backup stores plain files");
+        send_result(handle, m->ticket, false, REFUSED, &report);
+        return;
+    }
     question.path = view_dup(m->path);
     if (item_next(&item, &question.wanted)) {
         handle->questions++;

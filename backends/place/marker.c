@@ -75,6 +75,8 @@ take_line(struct marker *marker, const char *line)
         marker->promoted_s = strtoull(line + 9, NULL, 10) % PROMOTED_LIMIT_S;
     else if (strncmp(line, "demoted ", 8) == 0)
         marker->demoted_seq = strtoull(line + 8, NULL, 10);
+    else if (strcmp(line, "only-served") == 0)
+        marker->is_narrow = true;
     else if (strncmp(line, "lost ", 5) == 0)
         marker->lost_seq = strtoull(line + 5, NULL, 10);
     else if (strncmp(line, "encrypted ", 10) == 0)
@@ -135,6 +137,8 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
     if (marker->promoted_s > 0)
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "promoted %" PRIu64 "\n", marker->promoted_s);
+    if (marker->is_narrow)
+        length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length, "only-served\n");
     if (marker->demoted_seq > 0 && marker->name[0])
         length += snprintf(text + length, MARKER_TEXT_BYTES - (size_t) length,
             "demoted %" PRIu64 "\n", marker->demoted_seq);

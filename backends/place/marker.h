@@ -10,6 +10,7 @@
  *     format 2                                      of the marker, and of knarr's other files here
  *     workspace 2b7e1516-28ae-4d2a-abf7-158809cf4f3c
  *     role backup cold                              or: role primary
+ *     only-served                                   in a narrow backup; see below
  *     escaped #%+?@                                 in a backup: how its names are spelled
  *     seq 4711                                      the highest change that the place has
  *     used 1766440000 db1:/srv/knarr                when, and by which workspace
@@ -42,6 +43,9 @@
  * have acknowledged writes that no backup got. The number is the first change after that loss. The
  * line stays until those files are rescued. We keep it here, because the catalog might not survive
  * a second loss.
+ *
+ * `only-served` says that the place is a narrow backup (conf/served.h), so the absence of a file
+ * means nothing. The line never comes or goes, because it also holds for the place's history.
  *
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
@@ -86,7 +90,7 @@ struct marker {
     char id[PLACE_ID_BYTES];        /* "": the place has no marker */
     char workspace[PLACE_ID_BYTES]; /* "": the place or its primary is in memory */
     char name[MARKER_NAME_BYTES];   /* of the backup; "": the primary */
-    bool has_escaped;
+    bool is_narrow, has_escaped;
     char escaped[MARKER_ESCAPED_BYTES];
     uint64_t seq;
     uint64_t promoted_s;                /* a server with a lower number is replaced */

@@ -139,6 +139,14 @@ ownership_is_primary(const struct marker *primary, const struct marker *found)
         !has_missed_recovery(primary, found);
 }
 
+/* The primary's history leaves out a narrow backup's last changes, even if it has taken them. */
+static bool
+was_recovered(const struct candidate *self)
+{
+    return self->found->is_narrow && self->found->seq <= self->backup->recovered_seq &&
+        ownership_is_from_before_recovery(&self->known->primary, self->found);
+}
+
 /*
  * Return `if_same` if the primary has all changes of the backup. Otherwise explain the difference.
  */
@@ -151,7 +159,7 @@ classify_history(const struct candidate *self, enum ownership if_same, struct re
     const uint64_t since = run ? run->since : 0;
     char time[TIME_BYTES], ours[2 * COUNT_BYTES] = "has fewer";
 
-    switch (compare(&self->known->primary, found)) {
+    switch (was_recovered(self) ? SAME_HISTORY : compare(&self->known->primary, found)) {
     case SAME_HISTORY:
         if (!self->backup->may_have_missing ||
             !ownership_is_from_before_recovery(&self->known->primary, found))
@@ -194,6 +202,17 @@ ownership_refuse_replaced(const char *backup, struct report *report)
         backup, backup, backup, backup);
 }
 
+/* Its earlier points would pass for complete ones, or else its old secrets would stay there. */
+static enum ownership
+refuse_other_extent(const struct candidate *self, struct report *report)
+{
+    return UNUSABLE("%.200s was filled %s \"only_served\", which cannot change later. " ADVICE
+                    "Set it back, or give '%s' an empty directory, and run: " CMD
+                    "knarr backup accept %s" CMD_END,
+        self->where, self->found->is_narrow ? "with" : "without", self->backup->name,
+        self->backup->name);
+}
+
 /* Classify a place whose marker is from this workspace. */
 static enum ownership
 classify_marked(const struct candidate *self, struct report *report)
@@ -213,6 +232,8 @@ classify_marked(const struct candidate *self, struct report *report)
             "If no server uses it any more, accept it; files that only it has are kept: " CMD
             "knarr backup accept %s" CMD_END,
             self->where, found->used_by, backup->name);
+    if (found->is_narrow != backup->is_narrow)
+        return refuse_other_extent(self, report);
     owner = find_by_id(self->known, found->id);
     if (owner && owner != backup)
         return UNUSABLE("%.200s belongs to backup '%s'", self->where, owner->name);

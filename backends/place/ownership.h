@@ -30,7 +30,9 @@ struct known_places {
          * empty.
          */
         bool may_be_marked;
-        bool may_have_missing; /* the last recovery did not read it, and reported missing files */
+        bool may_have_missing;  /* the last recovery did not read it, and reported missing files */
+        bool is_narrow;         /* a worker knows that only of its own backup */
+        uint64_t recovered_seq; /* as in PLACE_FACT */
     } backups[BACKUPS_MAX];
     bool has_left_cluster; /* other nodes may still use the places */
 };

@@ -340,7 +340,7 @@ assess_backup(const struct health_facts *facts, const struct backup_facts *backu
     assess_failures(backup, health);
     if (backup->purpose != PURPOSE_BACKUP)
         return;
-    health->backups++;
+    health->backups += !backup->is_narrow;
     health->pending += backup->pending;
     assess_progress(facts, backup, health);
     assess_region(backup, health);
@@ -373,6 +373,7 @@ static void
 add_no_backup(const struct health_facts *facts, struct health *health)
 {
     static const char *const reasons[] = {
+        [PURPOSE_BACKUP] = " gets only the buckets that it serves",
         [PURPOSE_CACHE] = " is only in memory",
         [PURPOSE_READ_ONLY] = " receives no writes",
         [PURPOSE_STANDBY] = " is a standby",

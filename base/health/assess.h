@@ -73,6 +73,7 @@ struct backup_facts {
     bool shares_disk;   /* with the primary */
     bool is_exposed;    /* its files are plain, and every user can enter its directory */
     bool is_in_cloud_mount, is_at_worker;
+    bool is_narrow;        /* it gets only the buckets that it serves */
     uint64_t shortened_ns; /* as in PROGRESS */
     /* After a recovery, every file is pending until it is compared, although the backup may have it. */
     bool awaits_comparison;

@@ -165,6 +165,18 @@ check_durable(struct comparing *c, const struct json_path *where, size_t backup)
             show_text(c->reader->conf->backups[backup].name, &shown), kind);
 }
 
+/* The target has the only copy, and a narrow backup gives up its files when "serve" changes. */
+static void
+check_not_narrow(struct comparing *c, const struct json_path *where, size_t backup)
+{
+    struct shown shown;
+
+    if (c->reader->conf->backups[backup].is_narrow)
+        complain(c->reader, where,
+            "redirect target %s has \"only_served\", so it cannot keep the only copy of a file",
+            show_text(c->reader->conf->backups[backup].name, &shown));
+}
+
 static void
 add_target(struct comparing *c, const struct json_path *where, size_t backup)
 {
@@ -173,6 +185,7 @@ add_target(struct comparing *c, const struct json_path *where, size_t backup)
 
     if (check_receives(c, where, backup))
         check_durable(c, where, backup);
+    check_not_narrow(c, where, backup);
     if (targets->set & UINT64_C(1) << backup) {
         complain(c->reader, where, "redirect target %s is there twice",
             show_text(c->reader->conf->backups[backup].name, &shown));

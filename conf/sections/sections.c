@@ -155,7 +155,8 @@ read_agfs(struct conf_reader *self, json_t *json, const struct json_path *where)
     read_redirects(self, json, where);
     self->conf->has_redirects = self->conf->redirects;
     for (size_t b = 0; b < self->conf->backup_count; b++)
-        self->conf->has_excludes |= self->conf->backups[b].excludes != NULL;
+        self->conf->has_excludes |=
+            self->conf->backups[b].excludes || self->conf->backups[b].is_narrow;
     read_own_settings(self, object_in(json, "knarr"), &(struct json_path){ where, "knarr", 0 });
 }
 

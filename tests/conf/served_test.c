@@ -52,6 +52,45 @@ only_the_buckets_and_their_settings_are_served(void)
     parsed_free(&parsed);
 }
 
+static void
+a_narrow_backup_sees_only_the_directories_above_its_buckets(void)
+{
+    static const struct {
+        const char *path;
+        bool is_left_out, is_hidden;
+    } rows[] = {
+        { "/default/buckets/photos/a", false, false },
+        { "/knarr.gateway/buckets/settings/more", false, false },
+        { "/", true, false },
+        { "/default", true, false },
+        { "/default/buckets", true, false },
+        { "/knarr.gateway", true, false },
+        { "/knarr.gateway/buckets/settings", true, false },
+        { "/def", true, true },
+        { "/default2", true, true },
+        { "/default/bucket", true, true },
+        { "/default/resources", true, true },
+        { "/default/buckets/photos2", true, true },
+        { "/other/buckets", true, true },
+        { "/knarr.gateway/buckets/settings/other", true, true },
+        { KEY_LIST_PATH, true, true },
+    };
+    struct parsed narrow = parse(S3_API, REGION ", 'only_served': true");
+    struct parsed whole = parse(S3_API, REGION);
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        const struct view path = view_of(rows[i].path);
+
+        check(narrow_leaves_out(narrow.conf, narrow.conf->backups, path) == rows[i].is_left_out);
+        check(narrow_hides(narrow.conf, narrow.conf->backups, path) == rows[i].is_hidden);
+        check(!narrow_leaves_out(whole.conf, whole.conf->backups, path));
+    }
+    check(narrow_digest(narrow.conf, narrow.conf->backups) != 0);
+    check(narrow_digest(whole.conf, whole.conf->backups) == 0);
+    parsed_free(&narrow);
+    parsed_free(&whole);
+}
+
 #define KEY(name, more) "'" name "': {'role': 'read-only', 'salt': 'pepper', " more "}"
 #define OF_ROOT "'account': 'default', 'parent': 'root', "
 
@@ -116,6 +155,7 @@ a_backup_that_cannot_serve_is_refused(void)
         { S3_API, "'backend': 'remote', 'serve': ['docs']", "maps 'docs' to a directory" },
         { S3_API, "'backend': 'remote', 'serve': ['*']", "is not the name of a bucket" },
         { S3_API "'encryption': {'enabled': true}, ", REGION, "no root key" },
+        { S3_API, "'backend': 'remote', 'only_served': true", "names no bucket" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -129,6 +169,8 @@ a_backup_that_cannot_serve_is_refused(void)
 static const struct test tests[] = {
     { "only the buckets and their settings are served",
         only_the_buckets_and_their_settings_are_served },
+    { "a narrow backup sees only the directories above its buckets",
+        a_narrow_backup_sees_only_the_directories_above_its_buckets },
     { "a grant has only keys that open nothing else",
         a_grant_has_only_keys_that_open_nothing_else },
     { "a grant that makes no sense serves nothing", a_grant_that_makes_no_sense_serves_nothing },

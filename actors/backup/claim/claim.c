@@ -66,6 +66,7 @@ add_backup(struct claim *self, const struct message_place_fact *m, struct view o
     snprintf(known->id, sizeof known->id, "%.*s", VIEW(m->place));
     known->may_be_marked = m->kind == KNOWN_OLDER_BACKUP;
     known->may_have_missing = m->may_have_missing;
+    known->recovered_seq = m->recovered_seq;
     if (view_equal(m->name, own_name))
         self->index = self->places.count;
     self->places.count++;
@@ -95,6 +96,7 @@ claim_new(struct backup *backup, const struct message_assign *assign, struct vie
             add_backup(self, &m.place_fact, assign->name);
         }
     }
+    self->places.backups[self->index].is_narrow = assign->is_narrow;
     return self;
 }
 
@@ -255,6 +257,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
             self->args.backend.name);
     memcpy(wanted.id, found.marker.id, sizeof wanted.id);
     memcpy(wanted.name, claim->places.backups[claim->index].name, sizeof wanted.name);
+    wanted.is_narrow = claim->places.backups[claim->index].is_narrow;
     wanted.seq = found.marker.seq;
     wanted.demoted_seq = found.marker.demoted_seq;
     wanted.lost_seq = found.marker.lost_seq;

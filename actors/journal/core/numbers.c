@@ -19,6 +19,7 @@ enum { ACCEPTED_NAME_BYTES = 160 };
 
 /* Followed by the name of a backup, because a new catalog does not know the id of an unseen one. */
 #define MAY_HAVE_MISSING "may_have_missing/"
+#define RECOVERED_NARROW "recovered_narrow/"
 #define AWAITS_COMPARISON "awaits_comparison/"
 
 #define ADOPTED_SEQ "adopted_seq" /* see actors/recovery/adopted.c */
@@ -89,6 +90,22 @@ journal_note_seen(struct catalog *catalog, const char *place_id)
 
     catalog_note_number(catalog, name_for_place(SEEN_BY_RECOVERY, place_id, name),
         catalog_number(catalog, RECOVERIES));
+}
+
+void
+journal_note_recovered_seq(struct catalog *catalog, const char *backup, uint64_t seq)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    catalog_note_number(catalog, name_for_place(RECOVERED_NARROW, backup, name), seq);
+}
+
+uint64_t
+journal_recovered_seq(struct catalog *catalog, const char *backup)
+{
+    char name[ACCEPTED_NAME_BYTES];
+
+    return catalog_number(catalog, name_for_place(RECOVERED_NARROW, backup, name));
 }
 
 void

@@ -16,7 +16,6 @@
 #include "base/clock.h"
 #include "base/memory.h"
 #include "conf/changes.h"
-#include "conf/policy.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -26,6 +25,8 @@
 enum { NAMES_BYTES_MAX = 512 << 10, PAGE_FILES = 256 };
 
 struct place_names {
+    const struct journal *journal;
+    unsigned backup;
     struct bytes packed;
     char after[PATH_BYTES_MAX + 2];
 };
@@ -46,7 +47,8 @@ add_account(void *context, const struct catalog_row *row)
     strcpy(names->after, row->path);
     if (row->path[length] && row->path[length + 1] != '\xff')
         strcpy(names->after + length, "/\xff");
-    if (!row->path[length] && row->kind == MKDIR)
+    if (!row->path[length] && row->kind == MKDIR &&
+        !feed_hides(names->journal, names->backup, row->path))
         add_fact(names,
             (struct message_place_fact){ KNOWN_ACCOUNT, view_of(row->path + 1),
                 .place = view_of("") });
@@ -54,9 +56,9 @@ add_account(void *context, const struct catalog_row *row)
 
 /* Pack the names that the backup must recognise: all backups, and the accounts. */
 static void
-pack_names(struct journal *self, struct body *body)
+pack_names(struct journal *self, unsigned receiver, struct body *body)
 {
-    struct place_names names = { .after = "" };
+    struct place_names names = { self, receiver, .after = "" };
 
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct journal_backup *backup = &self->backups[b];
@@ -68,7 +70,8 @@ pack_names(struct journal *self, struct body *body)
                                              backup->is_marked ? KNOWN_OLDER_BACKUP : KNOWN_BACKUP,
                 .name = view_of(backup->name),
                 .place = view_of(row.place_id),
-                .may_have_missing = journal_may_have_missing(self->catalog, backup->name) });
+                .may_have_missing = journal_may_have_missing(self->catalog, backup->name),
+                .recovered_seq = journal_recovered_seq(self->catalog, backup->name) });
     }
     while (names.packed.length < NAMES_BYTES_MAX &&
         catalog_rows(self->catalog, "/", names.after, 1, add_account, &names) > 0)
@@ -95,6 +98,7 @@ feed_assign(struct journal *self, unsigned b)
     const struct journal_backup *backup = &self->backups[b];
     struct feed *feed = &self->feeds->at[b];
     const struct form form = form_of(self->conf, b);
+    const bool is_narrow = self->conf->backups[b].is_narrow;
     struct bytes guard = { NULL, 0, 0 };
     char marker[MARKER_TEXT_BYTES];
     struct body names;
@@ -105,7 +109,7 @@ feed_assign(struct journal *self, unsigned b)
     feed->awaits_report = backup->receives;
     region_assign(self, b);
     form_make_guard(&form, &guard);
-    pack_names(self, &names);
+    pack_names(self, b, &names);
     feed_post(self, b,
         (struct message){ .tag = ASSIGN,
             .assign = { .session = feed->assignment,
@@ -113,7 +117,8 @@ feed_assign(struct journal *self, unsigned b)
                 .receives = backup->receives,
                 .guard = bytes_view(&guard),
                 .key = self->conf->backups[b].is_standby ? self->conf->key_id : 0,
-                .mixed = self->conf->keys && self->conf->allows_plain,
+                .mixed = self->conf->keys && self->conf->allows_plain && !is_narrow,
+                .is_narrow = is_narrow,
                 .marker = print_marker(self, marker) } },
         &names);
     bytes_free(&guard);
@@ -281,7 +286,7 @@ feed_has_new_rules(struct journal *self, unsigned b)
     const struct place_record *record = &self->feeds->at[b].record;
     const struct conf_backend *backup = &self->conf->backups[b];
 
-    if (record->excludes != 0 && record->excludes != policies_digest(backup->excludes))
+    if (record->excludes != 0 && record->excludes != rules_excludes_digest(self->conf, backup))
         return true;
     if (record->withheld == 0)
         return record->series != 0 && !backup->is_standby && shows_earlier_redirects(self, b);
@@ -292,6 +297,6 @@ feed_has_new_rules(struct journal *self, unsigned b)
 void
 feed_note_rules(struct journal *self, unsigned b)
 {
-    self->feeds->at[b].record.excludes = policies_digest(self->conf->backups[b].excludes);
+    self->feeds->at[b].record.excludes = rules_excludes_digest(self->conf, &self->conf->backups[b]);
     self->feeds->at[b].record.withheld = rules_withheld_digest(self->conf, b);
 }

@@ -5,6 +5,7 @@
 #include "backends/place/ownership.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "conf/served.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -41,6 +42,9 @@ feed_post(struct journal *self, unsigned backup, struct message message, struct 
 {
     char name[MAILBOX_NAME_BYTES];
 
+    if (message.tag == RETRY_NOW && message.retry_now.path.length > 0 &&
+        narrow_hides(self->conf, &self->conf->backups[backup], message.retry_now.path))
+        return;
     message.assign.backup = self->conf->backups[backup].serial; /* the same field in all messages */
     if (!leader_holds_back(self, backup, &message, take))
         host_post(self->host, backup_mailbox(&self->conf->backups[backup], name), &message, take);

@@ -15,6 +15,7 @@
  *     offers.c     OFFER: rows in turn, and rows that may go first
  *     progress.c   PROGRESS: the cursor and the failed paths
  *     pending.c    is a path pending?
+ *     narrow.c     the rows that a backup with only some buckets must not see
  *     backlog.c    how many paths are pending?
  *     reads.c      backups that may answer a read
  *     pins.c       old content that a backup needs for its next recovery point
@@ -117,6 +118,11 @@ void feed_end_report(struct journal *, unsigned backup, const struct message_pro
 void feed_note_filled(struct journal *, unsigned backup);
 /* Have the backup try its failed paths in a tree again now. Return their number. */
 uint64_t feed_retry(struct journal *, unsigned backup, const char *path);
+
+/* narrow.c */
+bool feed_hides(const struct journal *, unsigned backup, const char *path);
+/* Like catalog_row_get(), but a hidden path has no row. */
+bool feed_row_get(struct journal *, unsigned backup, const char *path, struct catalog_row *);
 
 /* pending.c */
 bool feed_excludes(const struct journal *, unsigned backup, const struct catalog_row *);

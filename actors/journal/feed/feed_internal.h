@@ -88,9 +88,14 @@ void limits_follow_clock(struct journal *, unsigned backup);
 void limits_close(struct journal *);
 
 /* pending.c */
+bool feed_may_have_point(const struct journal *,
+    unsigned backup); /* it has all rows and older files */
 bool feed_rules_exclude(const struct journal *, unsigned backup, const struct catalog_row *);
 bool feed_is_ahead(const struct feed *, uint64_t position); /* applied before its turn */
 bool feed_is_counted(const struct journal *, unsigned backup, const struct catalog_row *);
+
+/* narrow.c: return the narrow backups that an AWAIT need not wait for. */
+uint64_t narrow_unconcerned(struct journal *, const struct message_await *);
 
 /* away.c */
 void away_note_seen(struct journal *, unsigned backup, bool is_leaving);

@@ -216,7 +216,8 @@ folder_records_take_recovered(struct journal *self)
 bool
 folder_records_has_met(struct journal *self, unsigned b)
 {
-    return journal_folder_number(self, MET, self->backups[b].name);
+    return self->conf->backups[b].is_narrow || /* which has no record */
+        journal_folder_number(self, MET, self->backups[b].name);
 }
 
 /* Return the part of a record that we may believe. */

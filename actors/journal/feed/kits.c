@@ -17,7 +17,8 @@ send_kit(struct journal *self, unsigned b)
     const struct bytes *sealed = &self->feeds->kit.sealed;
     struct body body;
 
-    if (sealed->length == 0 || !(conf_durable_receivers(self->conf) >> b & 1))
+    if (sealed->length == 0 || !(conf_durable_receivers(self->conf) >> b & 1) ||
+        self->conf->backups[b].is_narrow)
         return;
     body_copy(&body, bytes_view(sealed));
     feed_post(self, b, (struct message){ .tag = KIT, .kit.key = kit_key_id(self->conf) }, &body);

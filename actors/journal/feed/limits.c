@@ -267,9 +267,10 @@ limits_send(struct journal *self, unsigned b)
     const struct conf *conf = self->conf;
     const uint64_t window = (conf->settings.backup_in_flight + 1) / 2;
     const bool gathers = conf->sync_type == SYNC_ASYNC && !self->backups[b].is_fresh;
+    const struct view record = folder_records_current(self);
     struct body body;
 
-    body_copy(&body, folder_records_current(self));
+    body_copy(&body, conf->backups[b].is_narrow ? view_of("") : record);
     self->feeds->at[b].record_ns = self->feeds->folder_record.made_ns;
     self->feeds->at[b].rate = current_rate(&self->feeds->at[b]);
     feed_post(self, b,

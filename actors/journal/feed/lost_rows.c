@@ -242,7 +242,7 @@ has_current_backup(struct journal *self)
 {
     for (unsigned b = 0; b < self->backup_count; b++)
         if ((conf_durable_receivers(self->conf) >> b & 1) && feed_of(self, b)->session.is_open &&
-            feed_is_idle(self, b))
+            feed_is_idle(self, b) && !self->conf->backups[b].is_narrow)
             return true;
     return false;
 }

@@ -18,6 +18,12 @@
 enum { SILENT_MS = 30000 }; /* a busy disk may need this time for a large flush */
 
 bool
+feed_may_have_point(const struct journal *self, unsigned b)
+{
+    return self->feeds->at[b].record.older_files == 0 && !self->conf->backups[b].is_narrow;
+}
+
+bool
 feed_rules_exclude(const struct journal *self, unsigned b, const struct catalog_row *row)
 {
     return row_is_file(row) && rules_exclusion(self->conf, b, row->path, row->size);
@@ -54,6 +60,8 @@ feed_lacks(struct journal *self, unsigned b, const struct catalog_row *row)
     struct catalog_failed failed;
     struct suspect *suspect;
 
+    if (feed_hides(self, b, row->path))
+        return false;
     HASH_FIND_STR(feed->suspects, row->path, suspect);
     if (suspect || row->is_uncertain || is_unapplied)
         return true;
@@ -172,5 +180,6 @@ feed_is_counted(const struct journal *self, unsigned b, const struct catalog_row
 {
     if (row->kind == MKDIR && row->mtime_ns == 0 && row->position > self->feeds->at[b].record.since)
         return false;
-    return (row->kind != REMOVE || row->seq > 0) && !feed_excludes(self, b, row);
+    return (row->kind != REMOVE || row->seq > 0) && !feed_excludes(self, b, row) &&
+        !feed_hides(self, b, row->path);
 }

@@ -73,7 +73,9 @@ note_failed(struct journal *self, unsigned b, const char *path, const struct mes
 {
     struct feed *feed = &self->feeds->at[b];
     struct catalog_row row;
-    const bool is_current = rows_is_current(self, path, m->position, &row);
+    const bool is_current = feed_hides(self, b, path)
+        ? !feed_row_get(self, b, path, &row) && m->position == 0
+        : rows_is_current(self, path, m->position, &row);
     const bool is_lost = /* the folder's own problem names it: see reader/placeholders.c */
         is_current && row.is_placeholder && m->outcome == RETRY && m->cause == CAUSE_ALREADY_EXISTS;
     const bool is_fault = is_current && !is_lost && m->failures > 0;
@@ -183,7 +185,7 @@ take_recovery_point(struct journal *self, unsigned b, const struct message_progr
         m->recovery_ns > record->recovery_ns)
         record->recovery_ns = m->recovery_ns;
     record->recovery_seq = m->recovery_seq;
-    if (m->recovery_ns > 0 || record->older_files > 0)
+    if (m->recovery_ns > 0 || !feed_may_have_point(self, b))
         finding_clear(self, 1 + b, "/");
     else if (m->was_full && !self->backups[b].is_fresh)
         finding_note(self, 1 + b, "/", FINDING_NO_RECOVERY_POINT, 0);

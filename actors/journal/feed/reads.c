@@ -73,7 +73,7 @@ may_be_no_version(struct journal *self, unsigned b, const struct catalog_row *ro
     const bool is_excluded =
         row->kind != REMOVE && rules_exclusion(self->conf, b, row->path, row->size);
 
-    return may_be_extra || is_excluded ||
+    return may_be_extra || is_excluded || feed_hides(self, b, row->path) ||
         catalog_finding_at(self->catalog, self->ids[b], row->path) != FINDING_KINDS;
 }
 
@@ -168,6 +168,8 @@ reads_for_damage(struct journal *self, const char *path, bool has_hash, uint64_t
         const bool is_current = is_up && !journal_is_changing(self, path) &&
             (is_only_scanned || !feed_lacks(self, b, &row));
 
+        if (feed_hides(self, b, path))
+            continue;
         if (is_current)
             serials[count++] = self->conf->backups[b].serial;
         else if (has_hash)
@@ -210,7 +212,7 @@ on_bad_copy(void *arg, struct envelope *envelope)
     const unsigned backup = conf_index_of(self->conf, m->backup);
     char *path = view_dup(m->path);
     struct catalog_row row;
-    const bool needs_copy = backup < self->backup_count &&
+    const bool needs_copy = backup < self->backup_count && !feed_hides(self, backup, path) &&
         !(catalog_row_get(self->catalog, path, &row) && row.is_placeholder &&
             feed_excludes(self, backup, &row));
 

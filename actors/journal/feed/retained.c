@@ -280,7 +280,8 @@ static bool
 is_connected(struct journal *self, unsigned b)
 {
     return (conf_durable_receivers(self->conf) >> b & 1) && feed_of(self, b)->session.is_open &&
-        !limits_is_paused(self, b) && !feed_down_reason(self, b);
+        !limits_is_paused(self, b) && !feed_down_reason(self, b) &&
+        !self->conf->backups[b].is_narrow;
 }
 
 /* A full backup stays connected, and shows only in the files that it fails to store. */
@@ -318,7 +319,7 @@ had_backup(struct journal *self, const struct catalog_row *row)
         const struct backup_progress progress =
             journal_progress(self->catalog, self->backups[b].name);
 
-        if ((conf_durable_receivers(self->conf) >> b & 1) &&
+        if ((conf_durable_receivers(self->conf) >> b & 1) && !feed_hides(self, b, row->path) &&
             journal_has_applied(self->catalog, &progress, row))
             return true;
     }

@@ -740,6 +740,8 @@ on_await(void *arg, struct envelope *envelope)
         journal_answer(self, m->request, REFUSED, &report);
         return;
     }
+    if (m->backup.length == 0)
+        set &= ~narrow_unconcerned(self, m);
     wait = wait_new(self, m->request, m->seq, set, m->timeout_ms);
     wait->absences.are_excusable = m->excuses_away && m->backup.length == 0;
     wait->absences.path = view_dup(m->path.length > 0 ? m->path : view_of("/"));

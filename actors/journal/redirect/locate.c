@@ -132,7 +132,7 @@ list_others(struct journal *self, const struct catalog_redirected *file, uint64_
 
     catalog_row_get(self->catalog, file->path, &row);
     for (unsigned b = 0; b < self->backup_count; b++) {
-        if (self->conf->backups[b].is_standby)
+        if (self->conf->backups[b].is_standby || feed_hides(self, b, file->path))
             continue;
         if (holders == 0 ||
             (!(holders >> b & 1) && !feed_excludes(self, b, &row) && !feed_lacks(self, b, &row)))

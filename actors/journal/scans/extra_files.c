@@ -70,7 +70,7 @@ static void
 hold(struct journal *self, unsigned backup, const char *path, uint64_t size, bool is_explained)
 {
     struct catalog_row row;
-    const bool has_row = catalog_row_get(self->catalog, path, &row) && row.kind != MKDIR;
+    const bool has_row = feed_row_get(self, backup, path, &row) && row.kind != MKDIR;
     const bool is_hidden = row.position <= self->lost_position;
     const bool is_wanted = has_row && !(is_hidden && journal_is_accepted(self, backup));
 
@@ -104,7 +104,7 @@ extras_found(struct journal *self, unsigned backup, const char *path, uint64_t s
         finding_clear(self, 1 + backup, path_origin(path)); /* the backup has moved the file */
     if (is_aside(view_of(path)))
         finding_note(self, 1 + backup, path, FINDING_ASIDE, size);
-    else if (catalog_row_get(self->catalog, path, &row) || feed_lacks(self, backup, &row) ||
+    else if (feed_row_get(self, backup, path, &row) || feed_lacks(self, backup, &row) ||
         journal_has_unlisted_directories(self->catalog))
         return;
     else if (kind == EXTRA_DIRECTORY)
@@ -244,7 +244,7 @@ extras_prune(struct journal *self, struct view name, uint64_t *count, struct rep
     while (catalog_finding_next(self->catalog, place_id(self, place), &file)) {
         if (!decide_may_prune(file.kind))
             continue;
-        if (catalog_row_get(self->catalog, file.path, &row) && file.kind != FINDING_SPECIAL &&
+        if (place_row_get(self, place, file.path, &row) && file.kind != FINDING_SPECIAL &&
             row.position > self->lost_position) { /* no extra file any more */
             finding_clear(self, place, file.path);
             continue;
@@ -329,7 +329,7 @@ set_rescued_aside(struct journal *self, struct view name, const char *path, stru
     }
     if (!feed_of(self, place - 1)->session.is_open)
         return refuse_closed(self, place - 1, report);
-    catalog_row_get(self->catalog, path, &row);
+    feed_row_get(self, place - 1, path, &row);
     offload_prune_backup(self, place - 1, TASK_SET_ASIDE, &row);
     return DONE;
 }

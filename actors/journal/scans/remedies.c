@@ -77,7 +77,7 @@ remedy(struct journal *self, const struct catalog_finding *finding)
     struct catalog_row row;
 
     if (finding->kind == FINDING_BAD_VERSION && pass->place > 0) {
-        catalog_row_get(self->catalog, finding->path, &row);
+        feed_row_get(self, pass->place - 1, finding->path, &row);
         offload_prune_backup(self, pass->place - 1, TASK_REPAIR_VERSION, &row);
         return;
     }

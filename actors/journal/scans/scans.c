@@ -408,6 +408,13 @@ count_key(struct journal *self, unsigned place, const char *path, const struct m
     return root != KEY_UNKNOWN;
 }
 
+bool
+place_row_get(struct journal *self, unsigned place, const char *path, struct catalog_row *row)
+{
+    return place > 0 ? feed_row_get(self, place - 1, path, row)
+                     : catalog_row_get(self->catalog, path, row);
+}
+
 static bool
 is_in_flux(struct journal *self, unsigned place, const struct catalog_row *row)
 {
@@ -446,12 +453,12 @@ learn_etag(struct journal *self, const char *path, const struct message_seen *m)
 
 /* Return true if a parent is a file on the primary, so that the path is in the way of its copy. */
 static bool
-is_below_file(struct journal *self, const char *path)
+is_below_file(struct journal *self, unsigned backup, const char *path)
 {
     char *parent = view_dup(path_parent(view_of(path)));
     struct catalog_row row;
 
-    while (!catalog_row_get(self->catalog, parent, &row) && parent[1])
+    while (!feed_row_get(self, backup, parent, &row) && parent[1])
         parent[path_parent(view_of(parent)).length] = '\0';
     free(parent);
     return row_is_file(&row);
@@ -476,7 +483,7 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
         learn_etag(self, path, m);
     if (kind == FINDING_KINDS || finding_was_pruned(self, place, path))
         return;
-    catalog_row_get(self->catalog, path, &row);
+    place_row_get(self, place, path, &row);
     if (path_is_under(m->path, view_of(REDIRECTED_DIRECTORY)) && place > 0 &&
         kind != FINDING_BAD_VERSION && m->origin.length == 0) {
         feed_note_bad_copy(self, place - 1, path, kind);
@@ -486,7 +493,7 @@ take_seen(struct journal *self, unsigned place, const char *path, const struct m
         finding_note(self, place, path, FINDING_SPECIAL, 0);
     } else if (kind == FINDING_UNKNOWN && place > 0) {
         if (!self->has_unknown_maps &&
-            (!m->is_directory || scan->ends_fill || is_below_file(self, path)))
+            (!m->is_directory || scan->ends_fill || is_below_file(self, place - 1, path)))
             extras_found(self, place - 1, path, m->size,
                 m->is_directory       ? EXTRA_DIRECTORY
                     : m->is_explained ? EXTRA_EXPLAINED_FILE
@@ -520,7 +527,7 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     const struct message_scan *order = &scanning_of(self, place)->order;
     char owner[PATH_BYTES_MAX + 1];
     struct catalog_row row;
-    const bool has_row = catalog_row_get(self->catalog, finding->path, &row);
+    const bool has_row = place_row_get(self, place, finding->path, &row);
 
     if (is_in_flux(self, place, &row))
         return false;

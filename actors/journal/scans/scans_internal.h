@@ -75,6 +75,8 @@ scanning_of(struct journal *self, unsigned place)
 /* scans.c */
 void scan_ask(struct journal *, unsigned place); /* for the client's run */
 void scan_give_up(struct journal *, unsigned place, const char *reason);
+/* Like catalog_row_get(), but for what this place may know. */
+bool place_row_get(struct journal *, unsigned place, const char *path, struct catalog_row *);
 
 /* former_history.c: count a file that an audit has seen there. */
 void history_count_key(struct journal *, const struct message_seen *);

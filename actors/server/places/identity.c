@@ -112,6 +112,7 @@ places_read(const struct conf *conf, struct catalog *catalog, struct known_place
         catalog_backup_find(catalog, conf->backups[b].name, &row);
         snprintf(place->name, sizeof place->name, "%s", conf->backups[b].name);
         memcpy(place->id, row.place_id, sizeof place->id);
+        place->is_narrow = conf->backups[b].is_narrow;
         place->may_be_marked = primary_has_older_backup(catalog, place->name);
         place->may_have_missing = journal_may_have_missing(catalog, place->name);
     }
@@ -631,6 +632,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
             self->name, self->name);
     memcpy(wanted.name, self->name, sizeof wanted.name);
     wanted.has_escaped = false; /* a promoted primary has a spelling of its own */
+    wanted.is_narrow = place.marker.id[0] ? place.marker.is_narrow : backend->is_narrow;
     note_former_role(&wanted, &place.marker);
     if (self->is_own_place)
         memcpy(wanted.id, place.marker.id, sizeof wanted.id);

@@ -35,7 +35,8 @@ add_backup(struct histories *self, unsigned b)
         .is_unassigned = is_frozen,
         .is_far = histories_distance(conf) != ON_DISK,
         .silence_ms = SILENCE_MS,
-        .first_ticket = FIRST_TICKET + clock_ns() };
+        .first_ticket = FIRST_TICKET + clock_ns(),
+        .conf = &self->conf };
     strcpy(backup->route.mailbox, is_frozen ? FROZEN_MAILBOX : backup_mailbox(conf, name));
     backup->kind = form.keys ? encrypted_kind(&proxy_kind) : &proxy_kind;
     backup->kind->open(&backup->backend, &args, &ignored);

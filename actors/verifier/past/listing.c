@@ -80,6 +80,15 @@ is_for_journal(const struct past_listing *self)
         first.reach.is_for_journal;
 }
 
+/* Return true if the backup takes part. A narrow one does so only for its buckets, or by name. */
+static bool
+is_asked(const struct past_listing *self, const struct histories_backup *backup)
+{
+    return histories_selects(backup, self->asked->backup) &&
+        (self->asked->backup.length > 0 ||
+            proxy_may_list_past(self->histories->conf, backup->conf, self->asked));
+}
+
 /* Leave out the answer of a backup with a forged version. */
 static void
 check_macs(struct past_listing *self, size_t index)
@@ -124,6 +133,10 @@ take_page(struct past_listing *self, size_t index, struct view answer)
         { .arrival = m->next_arrival, .seq = m->next_seq },
         reached_ns(self, self->histories->backups[index].route.backup, m), m->month_ns,
         .first_ns = m->first_ns };
+    if (self->histories->backups[index].conf->is_narrow) { /* see past.h */
+        self->spans[index] = (struct message_span){ .keep_days = m->keep_days };
+        page->span = (struct history_span){};
+    }
     page->end = m->end.length > 0 ? view_dup(m->end) : NULL;
     bytes_add(&page->rows, answer);
     return true;
@@ -139,7 +152,7 @@ ask_backup(struct fiber *fiber, size_t index, void *context)
 
     history_page_fini(&self->pages[index]);
     self->spans[index] = (struct message_span){ .keep_days = 0 };
-    if (!histories_selects(backup, self->asked->backup))
+    if (!is_asked(self, backup))
         return;
     if (self->asked->backup.length > 0)
         backup->retry_ms = 0;
@@ -199,7 +212,7 @@ add_backups(struct past_listing *self)
     for (size_t i = 0; i < self->histories->count; i++) {
         const struct histories_backup *backup = &self->histories->backups[i];
 
-        if (!histories_selects(backup, self->asked->backup))
+        if (!is_asked(self, backup))
             continue;
         message_append(&(struct message){ .tag = PAST_BACKUP,
                            .past_backup = { .name = view_of(backup->conf->name),
@@ -234,7 +247,7 @@ is_unvouched(const struct past_listing *self, const struct message_item *row, ui
         if (histories_distance(backup->conf) == ON_DISK)
             is_trusted |= witnesses >> i & 1;
         else
-            has_stranger |= histories_selects(backup, self->asked->backup);
+            has_stranger |= is_asked(self, backup);
     }
     if (row->kind == REMOVE || !has_stranger)
         return false;
