@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "client/confine.h"
 #include "client/pages.h"
+#include "transport/cursor.h"
 
 struct finder {
     knarr_found *found;
@@ -262,6 +263,19 @@ knarr_changes(struct knarr *session, const char *uri, struct knarr_cursor *curso
         .each = on_change, .context = &(struct follower){ changed, context }, .cursor = cursor };
 
     return pages_read(&pages, result);
+}
+
+bool
+session_rewind_cursor(struct knarr_cursor *cursor, uint64_t position)
+{
+    struct cursor parsed;
+
+    if (!cursor_parse(&parsed, view_of(cursor->text)) || position == 0 ||
+        position >= parsed.position)
+        return false;
+    parsed.since = parsed.position = position;
+    cursor_print(&parsed, cursor->text);
+    return true;
 }
 
 const char *

@@ -2,8 +2,8 @@
 #define CLIENT_LIST_H
 
 /*
- * list - two additions to the listings of knarr.h, for the gateway and the command line: a listing
- * of several levels, and the word for each kind of change. Not part of the installed library.
+ * list - additions to the listings and the change feed of knarr.h, for the gateway and the command
+ * line. Not part of the installed library.
  */
 
 #include "client/knarr.h"
@@ -15,6 +15,9 @@
  */
 enum knarr_outcome session_list_tree(struct knarr *, const char *uri, const char *after_name,
     uint64_t depth, uint64_t limit, knarr_found *, void *context, struct knarr_result *);
+
+/* Move the cursor back to a region's position. False: that position is 0, or is not earlier. */
+bool session_rewind_cursor(struct knarr_cursor *, uint64_t position);
 
 /* Return the word for the kind, as the command line and the HTTP API print it. */
 const char *change_kind_name(enum knarr_change_kind);

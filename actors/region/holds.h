@@ -13,6 +13,7 @@
  */
 
 #include "base/bytes.h"
+#include "base/names/key_filter.h"
 
 #include <stdint.h>
 
@@ -27,6 +28,7 @@ struct hold {
     char *path;
     bool is_tree; /* else only the path itself, and the listings that would show it */
     struct marks until;
+    struct key_filter *changed; /* only these keys of the tree are covered; NULL: all */
 };
 
 /* Start with zeros. */
@@ -40,6 +42,17 @@ bool marks_reach(struct marks rows, struct marks until);
 
 /* Add a hold. Beyond HOLDS_MAX, one hold on everything replaces them all. */
 void holds_add(struct holds *, const char *path, bool is_tree, struct marks until);
+/*
+ * Add a hold on those objects below a directory that may have changed. After a listing, a hold on
+ * all of them would do harm:
+ *
+ *     1. The link is congested, so a listing of the bucket is passed on. One object is newer there.
+ *     2. The link breaks before that row arrives, and no object can be read during the outage.
+ *
+ * Test: a_listing_before_an_outage_holds_only_what_has_changed, in region_story.py.
+ */
+void holds_add_changed(struct holds *, const char *directory, const struct key_filter *,
+    struct marks until);
 /* End the holds that these rows satisfy. Returns true if there was one. */
 bool holds_release(struct holds *, struct marks rows);
 /* Let all holds wait for this question alone, because the next server may count differently. */

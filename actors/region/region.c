@@ -143,7 +143,7 @@ on_new_rows(void *arg, struct envelope *envelope)
     self->lineage = cursor.lineage;
     if (!m->is_last)
         return;
-    self->rows.position = cursor.position;
+    self->board->position = self->rows.position = cursor.position;
     self->board->seq = self->store.seq = self->rows.seq = m->seq;
     if (m->answers != 0)
         take_answer(self, m);

@@ -71,6 +71,8 @@ void store_set_grant(struct region *, struct view text);
 /* Commit. After a failure, the store is deleted and stays closed for a while. */
 void store_save(struct region *);
 void store_hold(struct region *, const char *path, bool is_tree, struct marks until);
+void store_hold_changed(struct region *, const char *directory, const struct key_filter *,
+    struct marks until);
 void store_release_holds(struct region *);
 /* Return ELSEWHERE unless the rows may answer for the path, or for a listing of it. */
 [[nodiscard]] enum outcome store_admit(struct region *, const char *path, bool is_listing,

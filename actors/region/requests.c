@@ -353,10 +353,15 @@ marks_of(const struct region *self, const struct message_hold *m)
 static void
 hold_path(struct region *self, const char *path, const struct message_hold *m)
 {
+    const struct marks until = marks_of(self, m);
+
     if (m->stamp != 0 && m->stamp == stamp_of(self, path))
-        holds_add(&self->confirmed, path, false, marks_of(self, m));
+        holds_add(&self->confirmed, path, false, until);
+    else if (m->changed.length == sizeof(struct key_filter) && until.position != 0 &&
+        m->since <= self->rows.position)
+        store_hold_changed(self, path, (const struct key_filter *) m->changed.at, until);
     else
-        store_hold(self, path, m->is_tree, marks_of(self, m));
+        store_hold(self, path, m->is_tree, until);
 }
 
 /*

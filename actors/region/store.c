@@ -49,7 +49,7 @@ void
 store_close(struct region *self)
 {
     self->board->is_current = false;
-    self->board->asked_wall_ms = 0;
+    self->board->asked_wall_ms = self->board->position = 0;
     board_clear_permits(self->board);
     fibers_cancel(&self->reads);
     fibers_cancel(&self->hashes);
@@ -244,6 +244,17 @@ store_hold(struct region *self, const char *path, bool is_tree, struct marks unt
     holds_add(&self->holds, path, is_tree, until);
     self->board->holds_tree = holds_have_tree(&self->holds);
     board_set_permit(self->board, path, 0);
+    store_save(self);
+}
+
+void
+store_hold_changed(struct region *self, const char *directory, const struct key_filter *changed,
+    struct marks until)
+{
+    if (marks_reach(self->rows, until))
+        return;
+    holds_add_changed(&self->holds, directory, changed, until);
+    self->board->holds_tree = holds_have_tree(&self->holds);
     store_save(self);
 }
 

@@ -29,6 +29,7 @@ struct board {
     atomic_bool is_current;         /* that was in this run, and no rows are half-way */
     atomic_bool holds_tree;         /* no permit counts */
     _Atomic uint64_t seq;           /* the rows show every change up to this number */
+    _Atomic uint64_t position;      /* and the server's catalog up to here; or 0 */
     _Atomic uint64_t keys;          /* changes with the keys, and with a bucket's settings */
     _Atomic uint64_t domains;       /* board_digest() of the server's s3_api.domains */
 

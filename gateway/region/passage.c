@@ -1,6 +1,7 @@
 #include "gateway/region/passage.h"
 
 #include "base/cleanup.h"
+#include "base/names/key_filter.h"
 #include "base/names/object.h"
 #include "client/pages.h"
 #include "conf/gateway/board.h"
@@ -14,6 +15,8 @@
 #include "gateway/wire/framing.h"
 #include "gateway/wire/text.h"
 
+#include <inttypes.h>
+#include <openssl/crypto.h>
 #include <strings.h>
 #include <sys/param.h>
 
@@ -29,6 +32,7 @@ struct passage {
     struct bytes headers;
     struct upstream *upstream;            /* NULL: not begun */
     const struct upstream_answer *answer; /* NULL: not awaited yet */
+    uint64_t position;                    /* of the rows, as the server is told */
     uint64_t skipped;                     /* bytes that a resumed GET must still discard */
 };
 
@@ -60,7 +64,10 @@ passage_prepare(struct call *call)
     struct passage *self = call->passage = memory_new(sizeof *self);
 
     MHD_get_connection_values(exchange->connection, MHD_HEADER_KIND, copy_header, &self->headers);
-    add_pair(&self->headers, REGION_HEADER, "1");
+    self->position = call->request->gateway->board->position;
+    AUTO_FREE char *position = memory_print("%" PRIu64, self->position);
+
+    add_pair(&self->headers, REGION_HEADER, position);
     if (asked_ms)
         text_to_number(asked_ms, &wait_ms);
     self->request = (struct upstream_request){ .method = exchange->method,
@@ -168,6 +175,9 @@ hold(const struct call *call)
     struct gateway *gateway = call->request->gateway;
     const bool knows_address = gateway->board->domains == board_digest(gateway->conf->s3.domains);
     const char *cursor = upstream_header(answer, CURSOR_HEADER);
+    const char *changed_text = upstream_header(answer, CHANGED_HEADER);
+    struct key_filter changed;
+    size_t changed_bytes = 0;
     const bool is_missing = *call->key && is_read(call) && answer->status == 404;
     struct knarr_result result;
 
@@ -177,6 +187,8 @@ hold(const struct call *call)
 
     if (!uri) /* no object can have this key */
         return true;
+    if (changed_text)
+        OPENSSL_hexstr2buf_ex(changed.bits, sizeof changed, &changed_bytes, changed_text, '\0');
     struct knarr *knarr =
         session_take(gateway->sessions, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT, &result);
 
@@ -187,7 +199,9 @@ hold(const struct call *call)
                     .is_tree = !*call->key,
                     .stamp = is_missing ? NO_OBJECT_STAMP : number_in(answer, STAMP_HEADER),
                     .cursor = view_of(cursor ? cursor : ""),
-                    .seq = number_in(answer, "x-knarr-seq") } },
+                    .seq = number_in(answer, "x-knarr-seq"),
+                    .changed = { (const char *) changed.bits, changed_bytes },
+                    .since = call->passage->position } },
             &result);
     session_return(gateway->sessions, &knarr, GATEWAY_ACCOUNT, GATEWAY_ACCOUNT);
     const bool is_held = result.outcome == KNARR_DONE;
@@ -203,7 +217,8 @@ static bool
 is_for_client(const char *name)
 {
     static const char *const others[] = { "connection", "keep-alive", "transfer-encoding",
-        "content-length", "content-type", "date", "server", STAMP_HEADER, CURSOR_HEADER };
+        "content-length", "content-type", "date", "server", STAMP_HEADER, CURSOR_HEADER,
+        CHANGED_HEADER };
 
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (strcasecmp(name, others[i]) == 0)

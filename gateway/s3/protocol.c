@@ -4,8 +4,11 @@
  */
 
 #include "base/clock.h"
+#include "base/hex.h"
+#include "base/names/key_filter.h"
 #include "base/names/object.h"
 #include "base/names/url.h"
+#include "client/list.h"
 #include "gateway/http/steps.h"
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/observer/observer.h"
@@ -246,22 +249,39 @@ take(struct request *request)
 }
 
 static bool
-ignore_change(void *, const struct knarr_change *)
+add_change(void *changed, const struct knarr_change *change)
 {
+    key_filter_add(changed, view_of(change->name));
     return true;
 }
 
-/* Tell a region how far its rows must be before they are as new as this listing. */
+static bool
+read_changes(struct call *self, struct knarr_cursor *cursor, struct key_filter *changed)
+{
+    [[gnu::cleanup(knarr_result_clear)]] struct knarr_result result;
+
+    return knarr_changes(self->knarr, self->bucket.uri, cursor, 0, add_change, changed, &result) ==
+        KNARR_DONE;
+}
+
+/* Tell a region how far its rows must be before they are as new as this listing, and what they lack. */
 static void
 reply_cursor(struct call *self)
 {
     struct knarr_cursor cursor = { .text = "now" };
-    struct knarr_result result;
+    struct key_filter changed = {};
+    char text[2 * sizeof changed + 1];
+    uint64_t position;
 
-    if (knarr_changes(self->knarr, self->bucket.uri, &cursor, 0, ignore_change, NULL, &result) ==
-        KNARR_DONE)
-        reply_header(self, CURSOR_HEADER, view_of(cursor.text));
-    knarr_result_clear(&result);
+    if (!read_changes(self, &cursor, &changed))
+        return;
+    reply_header(self, CURSOR_HEADER, view_of(cursor.text));
+    if (text_to_number(call_header(self, REGION_HEADER), &position) &&
+        session_rewind_cursor(&cursor, position) && read_changes(self, &cursor, &changed) &&
+        !cursor.has_more) {
+        hex_write(text, changed.bits, sizeof changed);
+        reply_header(self, CHANGED_HEADER, view_of(text));
+    }
 }
 
 /*

@@ -34,11 +34,13 @@ enum {               /* flags of an operation */
 };
 
 /*
- * A region adds REGION_HEADER to what it passes on. The answer to a read then tells which state it
- * shows: an object by its object_stamp(), and a bucket by a cursor (transport/cursor.h).
+ * A region adds REGION_HEADER, with the position of its rows, to what it passes on. The answer to a
+ * read then tells which state it shows: an object by its object_stamp(), and a bucket by a cursor
+ * (transport/cursor.h) and a filter of the keys that have changed since that position.
  */
 #define STAMP_HEADER "x-knarr-stamp"
 #define CURSOR_HEADER "x-knarr-cursor"
+#define CHANGED_HEADER "x-knarr-changed"
 
 /* For a change that the client has not asked for. */
 extern const struct knarr_write_options without_waiting;

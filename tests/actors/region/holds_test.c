@@ -2,6 +2,7 @@
  * holds_test - what a hold covers, and that none ends early.
  */
 #include "actors/region/holds.h"
+#include "base/names/object.h"
 #include "tests/check.h"
 
 static void
@@ -30,6 +31,38 @@ a_hold_covers_its_object_and_the_listings_that_show_it(void)
         check(holds_cover_listing(&holds, rows[i].path) == rows[i].is_listing_covered);
         check(holds_have_tree(&holds) == rows[i].is_tree);
     }
+}
+
+static void
+a_hold_on_changed_keys_misses_none_and_spares_most_others(void)
+{
+    [[gnu::cleanup(holds_fini)]] struct holds holds = {}, loaded = {};
+    [[gnu::cleanup(bytes_free)]] struct bytes packed = {};
+    const struct marks until = { .question = 1 };
+    unsigned others = 0;
+    char text[64];
+
+    holds_add_changed(&holds, "/a/buckets/b", &(struct key_filter){}, until);
+    check(holds.count == 0);
+    for (unsigned i = 0; i < 100; i++) {
+        struct key_filter changed = {};
+
+        snprintf(text, sizeof text, "d//%u", i);
+        key_filter_add(&changed, view_of(text));
+        holds_add_changed(&holds, "/a/buckets/b", &changed, until);
+    }
+    holds_add(&holds, "/a/buckets/c/k", false, until);
+    holds_pack(&holds, &packed);
+    holds_unpack(&loaded, bytes_view(&packed), 1);
+    for (unsigned i = 0; i < 1100; i++) {
+        snprintf(text, sizeof text, "/a/buckets/b/d/%%/%s%u", i % 2 ? OBJECT_SHADOWED : "", i);
+        check(i >= 100 || holds_cover(&loaded, text));
+        others += i >= 100 && holds_cover(&loaded, text);
+    }
+    check(others < 30 && holds_cover(&loaded, "/a/buckets/c/k"));
+    check(holds_cover_listing(&loaded, "/a/buckets/b") &&
+        holds_cover_listing(&loaded, "/a/buckets/b/d/%"));
+    check(!holds_cover_listing(&loaded, "/a/buckets/b/e"));
 }
 
 static uint64_t
@@ -95,6 +128,8 @@ after_a_restart_only_an_answer_ends_a_hold(void)
 static const struct test tests[] = {
     { "a hold covers its object and the listings that show it",
         a_hold_covers_its_object_and_the_listings_that_show_it },
+    { "a hold on changed keys misses none, and spares most others",
+        a_hold_on_changed_keys_misses_none_and_spares_most_others },
     { "no hold ends before its marks, and all end with an answer",
         no_hold_ends_before_its_marks_and_all_end_with_an_answer },
     { "after a restart only an answer ends a hold", after_a_restart_only_an_answer_ends_a_hold },

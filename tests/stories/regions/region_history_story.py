@@ -67,12 +67,10 @@ def lost_answers(clients, region, chance):
 
 def outage(clients, region, chance):
     """It begins with holds on some objects, which must outlive a kill."""
-    with clients.with_narrow_listings():
-        region.link.delay_s = 0.3
-        clients.go_on(1)
-        for line in region.far, region.link:
-            chance.choice([line.cut, line.stall])()
-        clients.go_on(1)  # the answers that were on their way have arrived
+    region.link.delay_s = 0.3
+    clients.go_on(1)
+    for line in region.far, region.link:
+        chance.choice([line.cut, line.stall])()
     clients.await_answers("stale", 10, [region])
     region.stop(signal.SIGKILL)
     region.start()

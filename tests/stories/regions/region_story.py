@@ -34,7 +34,7 @@ def passed_on(region, act):
 
 def begin_outage(region):
     region.cut()
-    until(lambda: "x-knarr-stale-ms" in region.client().ask("HEAD", "/photos").headers, "the outage")
+    until(lambda: "x-knarr-stale-ms" in region.client().ask("HEAD", "/photos/other").headers, "the outage")
 
 
 def copy_of(region, key):
@@ -337,6 +337,27 @@ def test_reads_go_on_during_an_outage_also_after_a_crash(site):
     eu.mend()
     reply = eu.locally(lambda: until(lambda: (found := eu.client().ask("GET", "/photos/held/a")).status == 200 and found, "the object"))
     same((reply.body, reply.headers["x-knarr-stale-ms"]), (b"new", None))
+
+
+def test_a_listing_before_an_outage_holds_only_what_has_changed(site):
+    home, eu = region_with_objects(site)
+    for key in "gone", "busy/a", "busy/b":
+        home.s3.do("PUT", "/photos/" + key, b"old")
+    eu.settle()
+    eu.link.stall()
+    home.s3.do("PUT", "/photos/busy/a", b"new")
+    home.s3.do("DELETE", "/photos/gone")
+    until(lambda: "gone" not in eu.client().pages("photos"), "a listing is passed on")
+    begin_outage(eu)
+    for _ in range(2):
+        app = eu.client()
+        for key, content in ("dir/a", b"old"), ("other", b"other"), ("busy/b", b"old"):
+            same(app.do("GET", "/photos/" + key).body, content)
+        same(app.pages("photos", prefix="dir/"), ["dir/a"])
+        for path, query in ("/photos/busy/a", {}), ("/photos/gone", {}), ("/photos", {}), ("/photos", {"prefix": "busy/"}):
+            app.ask("GET", path, query=query).fails(503, "ServiceUnavailable")
+        eu.stop()
+        eu.start()
 
 
 @pytest.mark.parametrize("how, status", [(signal.SIGTERM, 200), (signal.SIGKILL, 503)])
