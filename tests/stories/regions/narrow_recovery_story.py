@@ -118,13 +118,15 @@ def test_alone_it_gives_its_buckets_and_says_that_the_rest_is_missing(site):
          [{"cat": b"2"}, {"cat": b"1", "gone": b"1"}])
 
 
-def test_its_directory_is_not_promoted(site):
+def test_on_a_new_machine_its_directory_is_recovered_but_not_promoted(site):
     eu = begin(site)
     assert site.stop() == 0
     eu.stop()
     shutil.rmtree(site.path("data"))
     os.remove(site.conf)
     has(site.refused("promote", "--location", eu.place, "--dir", site.path("new"), "--yes"), "only the buckets that it serves")
+    has(site.knarr("recover", "--location", eu.place, "--dir", site.path("data"), code=1), "all other files are missing")
+    same(on_primary(site), [CAT])
 
 
 def test_the_past_keeps_the_files_that_it_lacks(site):
