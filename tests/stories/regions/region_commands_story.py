@@ -168,8 +168,8 @@ def test_the_removal_of_an_absent_region_says_until_when_it_may_serve(site):
 class HomeWithKeys(Home):
     def configure(self):
         self.site.knarr("access", "keygen", self.site.path("eu-key"))
-        s3_api.configure(self.site, items=self.items, **self.settings, knarr={
-            "worker_endpoint": "tcp://127.0.0.1:%d" % self.worker_port, "worker_curve_dir": self.site.path("workers")})
+        self.settings["knarr"]["worker_curve_dir"] = self.site.path("workers")
+        super().configure()
         self.site.knarr("backup", "allow", "eu", self.site.path("eu-key"))
 
 
@@ -210,7 +210,7 @@ def test_a_region_stops_once_the_server_has_refused_its_key(site, when):
     eu.stop()
     eu.start()
     eu.client().ask("GET", "/photos/a").fails(503, "ServiceUnavailable")
-    assert site.status("eu")["state"] == "down"
+    until(lambda: site.status("eu")["state"] == "down", "the server misses the worker")
     site.knarr("backup", "revoke", "us", code=0 if when == "given to another backup" else 1)
     site.knarr("backup", "allow", "eu", site.path("eu-key"))
     eu.mend()
