@@ -179,18 +179,25 @@ try_backup(void *context, const char *name)
     guess->best = NULL;
 }
 
+static struct guess
+guess_backup(const char *placeholder, const char *word)
+{
+    struct guess guess = guess_begin(word);
+
+    if (usage_role(placeholder) == ROLE_BACKUP)
+        arguments_backups(try_backup, &guess);
+    return guess;
+}
+
 /*
  * Suggest a correction for an argument.  A short path that begins with "resources" is often a URI
  * without its scheme.
  */
 static void
-hint(const char *placeholder, const char *word)
+hint(const char *placeholder, const char *word, struct guess guess)
 {
-    struct guess guess = guess_begin(word);
     const size_t length = strcspn(word, "/");
 
-    if (usage_role(placeholder) == ROLE_BACKUP)
-        arguments_backups(try_backup, &guess);
     if (*guess.phrase && strcmp(guess.phrase, word) != 0)
         call_failed("did you mean '%s'?", guess.phrase);
     if (usage_role(placeholder) == ROLE_URI && length == strlen("resources") &&
@@ -243,14 +250,17 @@ arguments_run(struct call *call)
     knarr_close(&call->knarr);
     delay_end();
     call->arguments = (const char **) words;
+    /* Guess now, because the command may take the backup out of the configuration. */
+    const struct guess first = count > 0 ? guess_backup(usage.slots[0], given[0]) : guess_begin("");
+
     if (is_prepared)
         code = several_run(call, &usage);
     else
         code = call->status == EXIT_DONE ? EXIT_FAILED : call->status;
     if (code == EXIT_FAILED && count > 0)
-        hint(usage.slots[0], given[0]);
+        hint(usage.slots[0], given[0], first);
     if (code == EXIT_FAILED && options.on)
-        hint("BACKUP", options.on);
+        hint("BACKUP", options.on, guess_backup("BACKUP", options.on));
     call->arguments = given;
     free_words(words);
     return code;

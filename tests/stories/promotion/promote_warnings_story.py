@@ -99,6 +99,19 @@ def test_the_preview_names_the_files_that_the_promotion_then_lacks(site, end, en
     assert set(lacking) <= set(named(site.knarr("promote", "new", "--yes", code=1)))
 
 
+def test_a_promotion_with_a_loss_does_not_take_the_name_for_a_typo(site):
+    site.configure([backup("usb1", site.path("usb1")), backup("usb2", site.path("usb2"))])
+    site.start()
+    site.knarr("put", "-", "a", "--wait", stdin=b"old")
+    for name in "usb1", "usb2":
+        site.knarr("backup", "pause", name)
+    site.knarr("put", "-", "a", stdin=os.urandom(2 * MIB))
+    site.stop()
+    os.rename(site.path("data/viking"), site.path("away"))
+    assert "did you mean" not in site.refused("promote", "usb1", "--yes")
+    assert b"primary_dir" in content_of(site.conf)
+
+
 def test_a_primary_that_returns_after_a_preview_goes_on(site):
     begin(site)
     site.write("last", "last")
