@@ -90,7 +90,7 @@ enter_and_attack(void)
     listen_anywhere(&server);
     listen_anywhere(&other_service);
     snprintf(endpoint, sizeof endpoint, "tcp://127.0.0.1:%d", ntohs(server.sin_port));
-    check(sandbox_enter(&(struct sandbox){ endpoint, "primary", "uploads", false, NULL }) ==
+    check(sandbox_enter(&(struct sandbox){ endpoint, "primary", "uploads", .server_url = NULL }) ==
         (landlock_version > 0));
     check(pthread_create(&thread, NULL, attack, NULL) == 0 && pthread_join(thread, NULL) == 0);
     _exit(0);
