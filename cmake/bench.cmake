@@ -15,5 +15,7 @@ endfunction()
 set(measuring bench/measure.c bench/options.c)
 bench(load SOURCES bench/load.c ${measuring} LIBRARIES knarr_client)
 bench(bucket SOURCES bench/bucket.c ${measuring} LIBRARIES knarr_backends)
+file(GLOB sources CONFIGURE_DEPENDS tests/services/links/*.c)
+bench(links SOURCES ${sources} LIBRARIES knarr_base m)
 bench(peers_load SOURCES bench/peers/load.c bench/peers/requests.c bench/measure.c
       LIBRARIES PkgConfig::CRYPTO)
