@@ -22,6 +22,8 @@ form(mutants_are_current ${CMAKE_SOURCE_DIR}/tests/mutants/run --stale)
 foreach(linter clang-tidy mypy ruff shellcheck)
   form(lint_${linter} ${python} tests/form/lint.py ${linter} ${CMAKE_BINARY_DIR})
 endforeach()
+# It needs all processors for minutes.  With a share of them, it would reach its time limit.
+set_tests_properties(form/lint_clang-tidy PROPERTIES RUN_SERIAL TRUE)
 form(planted_findings ${python} -m pytest tests/form/lint_test.py)
 set(is_current ${CMAKE_SOURCE_DIR}/tests/form/is_current.sh)
 form(protocol_is_current ${is_current} docs/reference/protocol.md $<TARGET_FILE:protocol> docs/generators/protocol-intro.md)

@@ -191,7 +191,8 @@ def test_an_outage_ends_after_a_day_or_if_the_clock_went_back(site, hours, statu
         raise LeftOut("needs libfaketime")
     home = Home(site)
     eu = Region(home, "eu", clocks.fake_clock_environment(site, "%+dh" % -hours))
-    home.s3.do("PUT", "/photos/a", b"text", {"x-knarr-acks": "all"})
+    seq = int(home.s3.do("PUT", "/photos/a", b"text", {"x-knarr-acks": "all"}).headers["x-knarr-seq"])
+    until(lambda: site.status("eu")["region"]["seq"] >= seq, "the region has an answer")
     assert eu.stop() == 0
     eu.cut()
     eu.environment = dict(os.environ)
