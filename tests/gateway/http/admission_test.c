@@ -35,6 +35,7 @@ a_public_read_renews_no_grace(void)
         .since_ms = 1 };
 
     gateway.guests.max[CONNECTIONS] = 1;
+    gateway.guests.is_keyless = true;
     http_client_admit(&client, &gateway.guests);
     check(client.state == HTTP_ADMITTED);
     http_client_end_request(&client);
