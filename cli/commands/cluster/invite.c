@@ -58,7 +58,7 @@ invite_print(const struct conf *conf, unsigned own, unsigned guest, struct repor
     const uint64_t expires_s = clock_wall_ns() / 1000000000 + VALID_S;
     char *directory = conf_node_invitations(conf), until[TEXT_FIELD_BYTES];
     const uid_t owner = install_owner(conf);
-    struct invitation invitation;
+    struct invitation invitation = {};
     struct cluster_key key;
     enum outcome outcome = conf_read_cluster_key(&conf->cluster, &key, report);
 
