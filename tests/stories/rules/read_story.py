@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from support import MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, has, tree, until, without_checksums
+from support import AT_WORKERS, MIB, ROOT, TIMEOUT_SECONDS, backup, content_of, flaky, has, tree, until, without_checksums
 from support.reads import reading
 
 
@@ -198,7 +198,8 @@ def test_a_large_read_goes_on_with_the_next_copy(site):
     site.steer("control", "read fail retry io")
     assert client.wait(TIMEOUT_SECONDS) == 0, client.stderr.read()
     assert content_of(site.path("got")) == bytes
-    assert (reads(site)["failures"] > 0, hits(site) < 60) == (True, True)
+    # A worker's copy was downloaded once, before the first byte, so the rest does not need the worker.
+    assert (reads(site)["failures"] > 0, hits(site) < 60) == (not AT_WORKERS, not AT_WORKERS)
 
 
 def not_served(site, name):
