@@ -51,9 +51,10 @@ def overwrite(site, names=PHOTOS):
 
 
 def rename(site):
-    make(site, {"notes/README": b"pay", **{name + ".locked": b"pay for " + name.encode() for name in PHOTOS}}, "photos")
+    """The removals come first, because an undo keeps whatever has reached the server before the first loss."""
     for name in PHOTOS:
         os.remove(site.path("photos", name))
+    make(site, {"notes/README": b"pay", **{name + ".locked": b"pay for " + name.encode() for name in PHOTOS}}, "photos")
 
 
 def attack(site, how=overwrite):
