@@ -32,6 +32,7 @@
 #include "base/cleanup.h"
 #include "base/disk.h"
 #include "base/log.h"
+#include "base/names/shell.h"
 #include "base/privacy.h"
 #include "base/system/principal.h"
 #include "base/system/rights.h"
@@ -339,15 +340,43 @@ inherit_list(struct journal *self, struct view list)
     inherit(self, bytes_view(&marks), MARK_CERTAIN);
 }
 
+/*
+ * `folder add` asks before it hands a private copy over, but it cannot read the list in a bucket.
+ * Test: a_primary_in_a_bucket_keeps_the_marks, in private_folders_story.py.
+ */
+static enum outcome
+check_unasked_folders(const struct conf *conf, struct view marks, struct report *report)
+{
+    struct privacy_mark mark;
+
+    while (privacy_next(&marks, &mark))
+        for (size_t i = 0; i < conf->folder_count; i++) {
+            const struct conf_folder *folder = &conf->folders[i];
+            const bool has_other_owner =
+                folder->owner && *mark.owner && strcmp(folder->owner, mark.owner) != 0;
+
+            if ((folder->is_shared || has_other_owner) &&
+                (strcmp(mark.path, folder->target) == 0 ||
+                    path_is_under(view_of(mark.path), view_of(folder->target))))
+                return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+                    "a folder would get somebody else's private copy. Run 'knarr folder remove "
+                    "%s', start the server, and add the folder again",
+                    shell_word(folder->path).text);
+        }
+    return DONE;
+}
+
 enum outcome
 folder_owners_inherit_lists(struct journal *self, struct report *report)
 {
     [[gnu::cleanup(bytes_free)]] struct bytes workspace = {}, primary = {};
-    const enum outcome outcome = primary_marks_read(self, &primary, report);
+    enum outcome outcome = primary_marks_read(self, &primary, report);
 
+    if (outcome == DONE && !privacy_read(self->conf->workspace, &workspace) &&
+        !self->primary_directory)
+        outcome = check_unasked_folders(self->conf, bytes_view(&primary), report);
     if (outcome != DONE)
         return outcome;
-    privacy_read(self->conf->workspace, &workspace);
     inherit_list(self, bytes_view(&workspace));
     inherit_list(self, bytes_view(&primary));
     return DONE;

@@ -4,6 +4,8 @@ import glob
 import hashlib
 import json
 import os
+import re
+import shlex
 import shutil
 import subprocess
 
@@ -304,7 +306,8 @@ def test_a_copy_stays_private_without_the_workspace_and_without_a_backup(site, i
 
 @pytest.mark.slow
 @pytest.mark.parametrize("site", ["bucket"], indirect=True)
-def test_a_primary_in_a_bucket_keeps_the_marks(site):
+@pytest.mark.parametrize("options", [[], ["--shared"]])
+def test_a_primary_in_a_bucket_keeps_the_marks(site, options):
     make(site, FILES, "docs")
     site.configure([])
     site.start()
@@ -312,8 +315,13 @@ def test_a_primary_in_a_bucket_keeps_the_marks(site):
     site.knarr("folder", "remove", site.path("docs"))
     site.stop()
     shutil.rmtree(site.path("data/.knarr"))
+    adding = "folder", "add", make_folder(site, "bob/docs", BOB), "--external", *options
+    site.knarr(*adding)
+    remedy = re.search("somebody else's private copy. Run 'knarr (.*)', start", said(site.run(name="knarrd")))
+    site.knarr(*shlex.split(remedy[1]))
     site.start()
     assert PATH.encode() in content_of(site.path("data/.knarr/private/marks"))
+    has(site.refused(*adding), "whose folder it was")
 
 
 def test_a_new_catalog_takes_the_marks_of_a_backups_record(site):
