@@ -15,7 +15,6 @@
 #include "base/names/path.h"
 #include "base/system/mount.h"
 #include "base/system/rights.h"
-#include "conf/invitation.h"
 #include "conf/places.h"
 #include "conf/policy.h"
 #include "conf/sections/sections.h"

@@ -244,6 +244,8 @@ enum outcome conf_load_openviking(struct conf **, const char *named, struct conf
  *       "backup": { "name": "far", "backend": "local", "local": { "local_dir": "/srv/knarr" } } }
  */
 enum outcome conf_load_worker(struct conf **, const char *named, struct conf_problems *);
+/* The same for the text that a join is about to save. */
+enum outcome conf_parse_worker(struct conf **, const char *text, struct conf_problems *);
 
 /* Parse a configuration in memory: for tests, the fuzzer and doctor. */
 enum outcome conf_parse(struct conf **, const char *text, size_t length, const char *file,

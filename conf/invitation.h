@@ -52,12 +52,6 @@ bool invitation_parse(struct invitation *, const char *line);
 
 #define OWNER_UNCHANGED ((uid_t) -1)
 
-struct conf;
-struct conf_problems;
-
-/* Like conf_load_worker(), for the text that a join is about to save. */
-enum outcome conf_parse_worker(struct conf **, const char *text, struct conf_problems *);
-
 /* Create the missing directories of a path durably, with the mode 0750. */
 enum outcome invitation_make_directory(struct view path, uid_t owner, struct report *);
 /* Create a durable file. An existing file is an error, and a failure leaves no file. */

@@ -212,7 +212,8 @@ on_offered(void *arg, struct envelope *envelope)
     struct region *self = arg;
 
     if (seq > 0 && (self->store.grant.served.buckets || !self->store.catalog))
-        store_hold(self, "/", true, (struct marks){ .question = self->question + 1, .seq = seq });
+        store_hold(self, "/", true, nullptr,
+            (struct marks){ .question = self->question + 1, .seq = seq });
     if (self->is_dirty)
         store_save(self);
     pass_to_backup(self, envelope);

@@ -70,8 +70,8 @@ void store_put_rows(struct region *, struct view items);
 void store_set_grant(struct region *, struct view text);
 /* Commit. After a failure, the store is deleted and stays closed for a while. */
 void store_save(struct region *);
-void store_hold(struct region *, const char *path, bool is_tree, struct marks until);
-void store_hold_changed(struct region *, const char *directory, const struct key_filter *,
+/* The filter narrows a tree to the keys that may have changed; or it is NULL. */
+void store_hold(struct region *, const char *path, bool is_tree, const struct key_filter *,
     struct marks until);
 void store_release_holds(struct region *);
 /* Return ELSEWHERE unless the rows may answer for the path, or for a listing of it. */

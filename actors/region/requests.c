@@ -359,9 +359,9 @@ hold_path(struct region *self, const char *path, const struct message_hold *m)
         holds_add(&self->confirmed, path, false, until);
     else if (m->changed.length == sizeof(struct key_filter) && until.position != 0 &&
         m->since <= self->rows.position)
-        store_hold_changed(self, path, (const struct key_filter *) m->changed.at, until);
+        store_hold(self, path, true, (const struct key_filter *) m->changed.at, until);
     else
-        store_hold(self, path, m->is_tree, until);
+        store_hold(self, path, m->is_tree, nullptr, until);
 }
 
 /*
@@ -380,7 +380,7 @@ on_gateway_hold(void *arg, struct envelope *envelope)
     if (!require_session(self, envelope))
         return;
     if (!served.buckets || m->uri.length == 0)
-        store_hold(self, "/", true, marks_of(self, m));
+        store_hold(self, "/", true, nullptr, marks_of(self, m));
     else if (uri_to_path(m->uri, view_of(served.account), view_of(""), path, &ignored) == DONE &&
         served_has_path(served, view_of(path)))
         hold_path(self, path, m);

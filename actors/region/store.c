@@ -237,24 +237,17 @@ store_put_rows(struct region *self, struct view items)
 /* ---- holds ----------------------------------------------------------------------------------- */
 
 void
-store_hold(struct region *self, const char *path, bool is_tree, struct marks until)
-{
-    if (marks_reach(self->rows, until))
-        return;
-    holds_add(&self->holds, path, is_tree, until);
-    self->board->holds_tree = holds_have_tree(&self->holds);
-    board_set_permit(self->board, path, 0);
-    store_save(self);
-}
-
-void
-store_hold_changed(struct region *self, const char *directory, const struct key_filter *changed,
+store_hold(struct region *self, const char *path, bool is_tree, const struct key_filter *changed,
     struct marks until)
 {
     if (marks_reach(self->rows, until))
         return;
-    holds_add_changed(&self->holds, directory, changed, until);
+    if (changed)
+        holds_add_changed(&self->holds, path, changed, until);
+    else
+        holds_add(&self->holds, path, is_tree, until);
     self->board->holds_tree = holds_have_tree(&self->holds);
+    board_set_permit(self->board, path, 0);
     store_save(self);
 }
 

@@ -222,7 +222,6 @@ region_add_counts(struct journal *self, unsigned b, struct message_lag *lag)
         ? region->answered_s
         : MIN(catalog_number(self->catalog, name), self->feeds->opened_s);
 
-    lag->is_region = self->conf->backups[b].served;
     lag->local_reads = region->local_reads;
     lag->passed_reads = region->passed_reads;
     lag->region_seq = region->obeyed_ns == self->conf->read_ns ? region->obeyed_seq : 0;
