@@ -248,15 +248,24 @@ take(struct request *request)
     }
 }
 
+struct changed_keys {
+    const struct call *call;
+    struct key_filter filter;
+};
+
+/* Anybody can ask for the filter and test names against it, so it has only what a listing shows. */
 static bool
-add_change(void *changed, const struct knarr_change *change)
+add_change(void *context, const struct knarr_change *change)
 {
-    key_filter_add(changed, view_of(change->name));
+    struct changed_keys *changed = context;
+
+    if (public_may_show(changed->call, change->name))
+        key_filter_add(&changed->filter, view_of(change->name));
     return true;
 }
 
 static bool
-read_changes(struct call *self, struct knarr_cursor *cursor, struct key_filter *changed)
+read_changes(struct call *self, struct knarr_cursor *cursor, struct changed_keys *changed)
 {
     [[gnu::cleanup(knarr_result_clear)]] struct knarr_result result;
 
@@ -269,8 +278,8 @@ static void
 reply_cursor(struct call *self)
 {
     struct knarr_cursor cursor = { .text = "now" };
-    struct key_filter changed = {};
-    char text[2 * sizeof changed + 1];
+    struct changed_keys changed = { .call = self };
+    char text[2 * sizeof changed.filter + 1];
     uint64_t position;
 
     if (!read_changes(self, &cursor, &changed))
@@ -279,7 +288,7 @@ reply_cursor(struct call *self)
     if (text_to_number(call_header(self, REGION_HEADER), &position) &&
         session_rewind_cursor(&cursor, position) && read_changes(self, &cursor, &changed) &&
         !cursor.has_more) {
-        hex_write(text, changed.bits, sizeof changed);
+        hex_write(text, changed.filter.bits, sizeof changed.filter);
         reply_header(self, CHANGED_HEADER, view_of(text));
     }
 }

@@ -36,7 +36,8 @@ bool
 public_admit(struct call *call, struct view bucket)
 {
     static char all[] = "*", *all_buckets[] = { all, NULL };
-    struct policy policy = { .bucket = bucket, .key = call->key };
+    struct policy policy = { .bucket = bucket,
+        .key = *call->key ? call->key : call_query(call, "prefix") };
 
     if (*settings_get(call, "policy"))
         policy_read(&policy, settings_get(call, "policy"), &(struct refusal){});
@@ -51,4 +52,11 @@ public_admit(struct call *call, struct view bucket)
         strcmp(settings_get(call, "uri"), call->bucket.uri) != 0)
         return call_refuse_anonymous(call);
     return true;
+}
+
+bool
+public_may_show(const struct call *call, const char *key)
+{
+    return call->access != &call->anyone ||
+        (call->rights & MAY_LIST && view_begins(view_of(key), call_query(call, "prefix")));
 }

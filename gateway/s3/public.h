@@ -14,4 +14,7 @@
  */
 bool public_admit(struct call *, struct view bucket);
 
+/* Return true if the answer to an admitted call about a bucket may reveal that this key exists. */
+bool public_may_show(const struct call *, const char *key);
+
 #endif

@@ -66,19 +66,66 @@ rights_of(json_t *actions)
     return rights;
 }
 
+/*
+ * Return the text with which all names begin that a value of s3:prefix opens, or a null view if we
+ * cannot enforce the value.
+ *
+ * Whoever may list the prefix "a" sees every name that begins with "a". So we also allow "a/" and
+ * "a/b/", which show no other name. Amazon compares the whole prefix instead, and so nobody could
+ * browse the directory that `mc anonymous set download BUCKET/a` has opened.
+ */
+static struct view
+opened_prefix(const char *comparison, json_t *value)
+{
+    const bool is_pattern = strcmp(comparison, "StringLike") == 0;
+    const char *text = json_string_value(value);
+
+    if (!text || strstr(text, "${") || !(is_pattern || strcmp(comparison, "StringEquals") == 0))
+        return (struct view){};
+    const size_t length = strcspn(text, is_pattern ? "*?" : "");
+
+    return (
+        struct view){ text[length] && strcmp(text + length, "*") != 0 ? nullptr : text, length };
+}
+
+/* Find out whether a condition opens the name.  False: it is more than one test of s3:prefix. */
+static bool
+read_condition(json_t *condition, const char *name, bool *is_open)
+{
+    void *only = json_object_iter(condition);
+    json_t *keys = json_object_iter_value(only), *values = json_object_get(keys, "s3:prefix");
+
+    *is_open = false;
+    if (json_object_size(condition) != 1 || json_object_size(keys) != 1 || !item_of(values, 0))
+        return false;
+    for (size_t i = 0; item_of(values, i); i++) {
+        const struct view prefix = opened_prefix(json_object_iter_key(only), item_of(values, i));
+
+        if (!prefix.at)
+            return false;
+        *is_open |= strncmp(name, prefix.at, prefix.length) == 0;
+    }
+    return true;
+}
+
 /* Apply a statement.  Return the part that knarr cannot enforce, or NULL. */
 static const char *
 read_statement(struct policy *self, json_t *statement, const char *arn)
 {
-    const char *unknown = unknown_member(statement, "Sid Effect Principal Action Resource");
+    const char *unknown =
+        unknown_member(statement, "Sid Effect Principal Action Resource Condition");
     const int rights = rights_of(json_object_get(statement, "Action"));
     json_t *resources = json_object_get(statement, "Resource");
+    json_t *condition = json_object_get(statement, "Condition");
+    bool is_open = true;
     int applied = 0;
 
     if (unknown || strcmp(text_in(json_object_get(statement, "Effect")), "Allow") != 0)
         return unknown ? unknown : "Effect";
     if (rights <= 0 || !is_anyone(json_object_get(statement, "Principal")))
         return rights <= 0 ? "Action" : "Principal";
+    if (condition && (rights != MAY_LIST || !read_condition(condition, self->key, &is_open)))
+        return "Condition";
     for (size_t i = 0; item_of(resources, i); i++) {
         const char *name = text_in(item_of(resources, i)), *slash = strchrnul(name, '/');
         const int fitting = rights & (*slash ? MAY_READ : MAY_LIST | MAY_LOCATE);
@@ -87,7 +134,7 @@ read_statement(struct policy *self, json_t *statement, const char *arn)
             strchr(name, '?') || strstr(name, "${"))
             return "Resource";
         applied |= fitting;
-        if (!*slash || matches(slash + 1, view_of(self->key), strncmp))
+        if (*slash ? matches(slash + 1, view_of(self->key), strncmp) : is_open)
             self->rights |= fitting;
     }
     return applied ? NULL : "Resource";
@@ -108,7 +155,8 @@ policy_read(struct policy *self, const char *text, struct refusal *refusal)
         refuse(refusal, S3_MALFORMED_POLICY,
             "knarr cannot enforce this %.40s. A statement may only Allow the Principal \"*\" "
             "s3:GetObject on %s/KEY, with at most one *, or s3:ListBucket and s3:GetBucketLocation "
-            "on the bucket.",
+            "on the bucket. s3:ListBucket alone may have one Condition on s3:prefix: StringEquals, "
+            "or StringLike with * at the end.",
             flaw, arn);
     }
     json_decref(policy);

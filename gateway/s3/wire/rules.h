@@ -15,8 +15,8 @@ enum { MAY_READ = 1, MAY_LIST = 2, MAY_LOCATE = 4 };
 
 struct policy {
     struct view bucket;
-    const char *key;
-    int rights; /* the result: the rights of a client without a key; 0 after a refusal */
+    const char *key; /* of an object, or the prefix of a listing */
+    int rights;      /* the result: the rights of a client without a key; 0 after a refusal */
 };
 
 /* Check a policy's JSON, and set `rights` for the bucket and the key. False: see the refusal. */

@@ -397,6 +397,10 @@ def test_a_region_follows_keys_and_policies_and_stores_no_other_secret(site):
     eu.client().send("GET", "/photos/other").fails(403, "AccessDenied")
     site.knarr("access", "revoke", "late")
     eu.client(late).ask("GET", "/photos/other").fails(403, "InvalidAccessKeyId")
+    home.s3.do("PUT", "/photos", s3_api.policy("photos", Action="s3:ListBucket", Condition={"StringEquals": {"s3:prefix": "ot"}}),
+               query={"policy": ""})
+    same(eu.locally(lambda: eu.client().send("GET", "/photos?prefix=ot")).texts("Contents/Key"), ["other"])
+    eu.client().send("GET", "/photos").fails(403, "AccessDenied")
 
 
 @pytest.mark.parametrize("right", ["key", "policy"])

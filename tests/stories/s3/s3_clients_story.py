@@ -105,12 +105,45 @@ def test_rclone_copies_checks_hashes_syncs_sets_times_moves_and_cleans_up(site):
     assert (s3.stored("moved"), rclone("-q", "lsf", ":s3:")) == ({}, "photos/\n")
 
 
-def test_mc_mirrors_with_streaming_signatures_and_shares_objects(site):
+def mc_of(s3):
+    """mc with the aliases "k", and "anyone" without a key."""
     program = shutil.which("mc")
     if not program or b"github.com/minio/mc" not in content_of(program):
         raise LeftOut("needs MinIO's mc, such as minio-client of conda-forge")
+    return client(s3, program, "--config-dir", "mc", MC_HOST_anyone=s3.url,
+                  MC_HOST_k="http://%s:%s@127.0.0.1:%d" % (s3.key, s3.secret, s3.port))
+
+
+def test_mc_opens_and_closes_directories_for_readers_without_a_key(site):
+    s3 = Endpoint(site)
+    mc, aws = mc_of(s3), client(s3, "aws", "--endpoint-url", s3.url, "--no-sign-request", "s3")
+    for name in "public/a", "public/sub/b", "docs/c", "docs-secret/d", "secret":
+        put(site.path("files", name), name.encode())
+    mc("mb", "k/photos")
+    mc("mirror", "files", "k/photos")
+    for directory in "public", "docs/":
+        mc("anonymous", "set", "download", "k/photos/" + directory)
+        has(mc("anonymous", "get", "k/photos/" + directory), "`download`")
+    assert sorted(mc("anonymous", "list", "k/photos").splitlines()) == ["photos/docs/* => readonly", "photos/public* => readonly"]
+    assert [json.loads(line)["key"] for line in mc("ls", "--json", "anyone/photos/public/").splitlines()] == ["a", "sub/"]
+    assert mc("cat", "anyone/photos/docs/c") == "docs/c"
+    aws("sync", "s3://photos/public", "back")
+    same_files(files(site.path("back")), files(site.path("files/public")))
+    for closed in "", "docs", "docs-secret/":
+        has(aws("ls", "s3://photos/" + closed, code=254), "AccessDenied")
+    has(mc("anonymous", "set", "upload", "k/photos/inbox", code=1), "cannot enforce this Action")
+    mc("anonymous", "set", "none", "k/photos/public")
+    has(aws("ls", "s3://photos/public/", code=254), "AccessDenied")
+    mc("cat", "anyone/photos/public/a", code=1)
+    has(aws("ls", "s3://photos/docs/"), " c\n")
+    mc("anonymous", "set", "none", "k/photos/docs/")
+    has(aws("ls", "s3://photos/docs/", code=254), "AccessDenied")
+    assert mc("anonymous", "list", "k/photos") == ""
+
+
+def test_mc_mirrors_with_streaming_signatures_and_shares_objects(site):
     s3, top = Endpoint(site), make_files(site)
-    mc = client(s3, program, "--config-dir", "mc", MC_HOST_k="http://%s:%s@127.0.0.1:%d" % (s3.key, s3.secret, s3.port))
+    mc = mc_of(s3)
     put(top + "/large", os.urandom(2 * LARGE_BYTES))  # mc has parts of 16 MiB
     mc("ready", "k")
     mc("mb", "k/photos")

@@ -15,7 +15,7 @@ from support import MIB, has, until
 from support.buckets import store
 from support.gateway import FEW_DESCRIPTORS
 from support.recovery import lose_primary
-from support.s3_api import ALL, ENCRYPTED, Client, Reply, after, configure, md5, policy, quote, with_bucket
+from support.s3_api import ALL, ENCRYPTED, Client, Reply, after, configure, encode, md5, policy, quote, with_bucket
 
 DENIED = 403, "AccessDenied"
 PUBLIC = {"x-amz-acl": "public-read"}
@@ -99,12 +99,62 @@ def test_a_policy_holds_with_encryption(site):
     a_policy_opens_keys(site, ENCRYPTED)
 
 
+def listing_policy(condition, **more):
+    return policy("photos", **{"Action": "s3:ListBucket", "Condition": condition, **more})
+
+
+@pytest.mark.parametrize("condition", [{"StringEquals": {"s3:prefix": ["open/", "w*"]}}, {"StringLike": {"s3:prefix": "open/*"}}])
+def test_a_policy_opens_the_listing_of_a_prefix_and_no_other_name(site, condition):
+    s3 = with_bucket(site)
+    opened = ["open/", "open/../a", "open/a", "open/sub/b c"]
+    for name in *opened, "a-secret", "open", "open-secret/a", "open0secret", "wide-secret":
+        s3.do("PUT", "/photos/" + name)
+    s3.do("PUT", "/photos", listing_policy(condition), query=POLICY)
+    s3.do = lambda method, path, query: s3.send(method, path + "?" + encode(query))  # from here on, without a key
+    for version, marker in (1, "marker"), (2, "start_after"), (2, "continuation_token"):
+        assert s3.pages("photos", version, prefix="open/", max_keys=1, **{marker: "a"}) == opened
+        assert s3.pages("photos", version, prefix="open/", delimiter="/") == ["open/", "open/../", "open/a", "open/sub/"]
+        assert s3.pages("photos", version, prefix="open/", delimiter="e", **{marker: "open/t"}) == []
+        assert s3.pages("photos", version, prefix="open/sub/") == ["open/sub/b c"]
+        assert s3.pages("photos", version, prefix="open/../") == ["open/../a"]
+    for target in ("", "?prefix=", "?prefix=open", "?prefix=w", "?prefix=OPEN/", "?prefix=open%252F", "?list-type=2&start-after=open/",
+                   "?marker=open/", "?prefix=&prefix=open/", "?versions&prefix=open/", "?uploads&prefix=open/",
+                   "/open/a", "/a-secret?prefix=open/", "/none?prefix=open/"):
+        s3.send("GET", "/photos" + target).fails(*DENIED)
+    s3.send("GET", "/photos/open/none").fails(404, "NoSuchKey")
+
+
+def test_the_filter_for_regions_tells_a_stranger_only_of_open_names(site):
+    s3 = with_bucket(site)
+    statements = [json.loads(text)["Statement"][0] for text in (
+        listing_policy({"StringEquals": {"s3:prefix": "open/"}}), policy("photos", Action="s3:GetBucketLocation"))]
+    s3.do("PUT", "/photos", json.dumps({"Statement": statements}).encode(), query=POLICY)
+    region = {"x-knarr-region": "1"}
+
+    def has_keys(reply):
+        return int(reply.headers["x-knarr-changed"], 16) != 0
+
+    s3.do("PUT", "/photos/secret")
+    assert has_keys(s3.do("GET", "/photos", headers=region))
+    assert not any(has_keys(s3.send("GET", "/photos?" + query, headers=region)) for query in ("prefix=open/", "location"))
+    s3.do("PUT", "/photos/open/a")
+    assert has_keys(s3.send("GET", "/photos?prefix=open/", headers=region))
+
+
 def test_rules_that_knarr_cannot_enforce_are_refused_and_a_missing_setting_is_404(site):
     s3 = with_bucket(site)
     for wrong in (b"", b"[]", b'{"Statement": [1]}', policy(Effect="Deny"), policy(Condition={}), policy(NotResource="x"),
                   policy(Principal={"AWS": "ann"}), policy(Action=["s3:GetObject", "s3:PutObject"]), policy(Action="s3:*"),
                   *map(policy, ("other/*", "photos*", "photos", "photos/*/*", "photos/a?", "photos/${aws:username}/*"))):
         s3.ask("PUT", "/photos", wrong, query=POLICY).fails(400, "MalformedPolicy")
+    prefix = {"s3:prefix": "a/"}
+    for wrong in (listing_policy({"StringEquals": prefix}, Action=["s3:ListBucket", "s3:GetBucketLocation"]),
+                  policy(Condition={"StringEquals": prefix}),
+                  *map(listing_policy, (None, {}, [], {"StringEquals": {}}, {"StringNotEquals": prefix}, {"StringEqualsIfExists": prefix},
+                                        {"StringEquals": prefix, "StringLike": prefix}, {"StringEquals": {"aws:Referer": "a"}},
+                                        {"StringEquals": {**prefix, "s3:delimiter": "/"}},
+                                        *({"StringLike": {"s3:prefix": value}} for value in ([], 1, ["a", "*/b"], "a?", "${aws:userid}"))))):
+        has(s3.ask("PUT", "/photos", wrong, query=POLICY).fails(400, "MalformedPolicy"), "this Condition", "* at the end")
     for wrong in b"<CORSConfiguration/>", RULES[:-30], RULES.replace(b"GET", b"PATCH"), RULES.replace(b"ETag", b"a&#10;b: c"):
         s3.ask("PUT", "/photos", wrong, query=CORS).fails(400, "MalformedXML")
     s3.ask("PUT", "/photos", RULES.decode().encode("utf-16"), query=CORS).fails(400, "InvalidRequest")
