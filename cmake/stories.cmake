@@ -99,6 +99,7 @@ story(region_join quick)
 if(NOT KNARR_TEST_PREFIX MATCHES tsan) # the thread sanitizer does not see libmicrohttpd's locks
   story(s3_api quick SWEEP is_a_dictionary SLOW buckets)
   story(s3_web quick SLOW buckets)
+  story(s3_attributes quick)
   story(parts stories)
   story(requests quick)
 endif()

@@ -18,7 +18,7 @@ const char *const operation_names[] = {
 
 /* The sub-resources of S3 that can be read, and have no row. */
 static const char unsupported_resources[] =
-    "abac analytics annotation attributes intelligent-tiering inventory legal-hold "
+    "abac analytics annotation intelligent-tiering inventory legal-hold "
     "metadataConfiguration metadataTable metrics retention session torrent";
 
 static const char read_parameters[] =
@@ -176,9 +176,28 @@ is_known_header(const struct operation *operation, const char *name)
     return is_listed(name + strlen(AMZ), known_headers);
 }
 
+/* Return the algorithm or the header of the checksum that a header has or announces; or NULL. */
+static const char *
+named_checksum(const struct parameter *header)
+{
+    const char *name = header->name;
+
+    if (is_listed(name, AMZ "checksum-algorithm " AMZ "sdk-checksum-algorithm"))
+        return *header->value ? header->value : nullptr;
+    if (is_listed(name, AMZ "trailer")) /* payload.c refuses a list */
+        return strchr(header->value, ',') ? nullptr : header->value;
+    if (is_listed(name, AMZ "checksum-mode " AMZ "checksum-type"))
+        return nullptr;
+    return has_prefix(name, CHECKSUM_HEADER) ? name : nullptr;
+}
+
 static bool
 check_header(struct call *call, const struct parameter *header)
 {
+    const char *checksum = named_checksum(header);
+
+    if (checksum && !checksum_is_known(checksum, &call->refusal))
+        return false;
     for (size_t i = 0; i < sizeof features / sizeof *features; i++) {
         const char *const *harmless = features[i].harmless;
 

@@ -257,8 +257,8 @@ metadata_reply(struct call *call, const char *attributes)
     }
 }
 
-static const char *
-checksum_type(struct view value)
+const char *
+metadata_checksum_type(struct view value)
 {
     return memchr(value.at, '-', value.length) ? "COMPOSITE" : "FULL_OBJECT";
 }
@@ -272,7 +272,7 @@ metadata_reply_checksum(struct call *call, const char *attributes)
     if (!kind)
         return;
     reply_header(call, kind->header, value);
-    reply_header(call, "x-amz-checksum-type", view_of(checksum_type(value)));
+    reply_header(call, "x-amz-checksum-type", view_of(metadata_checksum_type(value)));
 }
 
 void
@@ -287,6 +287,6 @@ metadata_document_checksum(struct bytes *into, const char *attributes, bool with
     text = view_dup(value);
     document_text(into, kind->element, text);
     if (with_type)
-        document_text(into, "ChecksumType", checksum_type(value));
+        document_text(into, "ChecksumType", metadata_checksum_type(value));
     free(text);
 }

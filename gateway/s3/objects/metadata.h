@@ -39,6 +39,7 @@ void metadata_copy_sums(char *attributes, const char *from);
 
 /* Return the kind of the checksum in the attributes, or NULL. */
 const struct checksum_kind *metadata_checksum(const char *attributes, struct view *value);
+const char *metadata_checksum_type(struct view value); /* "COMPOSITE" or "FULL_OBJECT" */
 
 /* Set the type and the client's headers of the reply, with the parameters response-... */
 void metadata_reply(struct call *, const char *attributes);

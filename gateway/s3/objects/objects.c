@@ -6,6 +6,7 @@
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
 #include "gateway/s3/objects/metadata.h"
+#include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -290,6 +291,22 @@ object_read_status(const struct call *call, const char *prefix, const struct obj
              : *modified && text_to_time(modified, &time_s) && mtime_s <= time_s)
         return 304;
     return 200;
+}
+
+bool
+object_begin_reply(struct call *call, const struct object *self)
+{
+    char date[TEXT_BYTES];
+
+    object_note_shown(call, self);
+    call->reply.status = object_read_status(call, "if-", self);
+    if (call->reply.status == 412)
+        return refuse(&call->refusal, S3_PRECONDITION_FAILED,
+            "The condition If-Match or If-Unmodified-Since does not hold.");
+    text_date(date, self->mtime_ns);
+    reply_etag(call, self->etag);
+    reply_header(call, "Last-Modified", view_of(date));
+    return true;
 }
 
 /* ---- storing -------------------------------------------------------------------------------- */

@@ -64,6 +64,8 @@ bool object_may_change(struct call *, const struct object *);
  * 412, and refuse nothing.
  */
 int object_read_status(const struct call *, const char *prefix, const struct object *);
+/* Begin the reply to a read: the status 200 or 304 by its conditions, the ETag and the time. */
+bool object_begin_reply(struct call *, const struct object *);
 
 /* Content for a file.  `begin` comes before each attempt.  `more` may still add attributes. */
 struct object_source {

@@ -32,7 +32,7 @@ struct completion {
     struct multipart upload;
     struct part *parts; /* one more than `count`, for the part that is being read */
     size_t count;
-    bool is_malformed;
+    bool is_malformed, has_unknown_sum;
     struct put_part *stored;
     size_t found; /* number of stored parts */
     struct object_source source;
@@ -52,6 +52,8 @@ on_element(void *context, const char *path, char *text)
         text += *text == '"';
         snprintf(part->etag, sizeof part->etag, "%.*s", (int) strcspn(text, "\""), text);
     } else if (view_begins(view_of(path), PART_ELEMENT "/Checksum")) {
+        self->has_unknown_sum |=
+            !checksum_is_known(path + strlen(PART_ELEMENT "/Checksum"), &self->call->refusal);
         snprintf(part->sum, sizeof part->sum, "%s", text);
     } else if (strcmp(path, PART_ELEMENT) == 0) {
         self->is_malformed |= self->count == PARTS_MAX;
@@ -67,7 +69,7 @@ read_list(struct completion *self)
     struct refusal *refusal = &self->call->refusal;
 
     self->parts = memory_new(sizeof *self->parts);
-    if (!call_read_xml(self->call, on_element, self))
+    if (!call_read_xml(self->call, on_element, self) || self->has_unknown_sum)
         return false;
     if (self->is_malformed || self->count == 0)
         return refuse(refusal, S3_MALFORMED_XML,

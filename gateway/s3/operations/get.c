@@ -145,22 +145,13 @@ static bool
 describe(struct call *call, const struct object *object)
 {
     const char *mode = call_header(call, "x-amz-checksum-mode");
-    char date[TEXT_BYTES];
 
-    if (!may_read(call, object))
+    if (!may_read(call, object) || !object_begin_reply(call, object))
         return false;
-    object_note_shown(call, object);
-    call->reply.status = object_read_status(call, "if-", object);
-    if (call->reply.status == 412)
-        return refuse(&call->refusal, S3_PRECONDITION_FAILED,
-            "The condition If-Match or If-Unmodified-Since does not hold.");
-    if (call->reply.status == 200 && !choose_range(call, object))
-        return false;
-    text_date(date, object->mtime_ns);
-    reply_etag(call, object->etag);
-    reply_header(call, "Last-Modified", view_of(date));
     if (call->reply.status == 304)
         return true;
+    if (!choose_range(call, object))
+        return false;
     reply_header(call, "Accept-Ranges", view_of("bytes"));
     metadata_reply(call, object->attributes);
     if (call->reply.status == 200 && mode && strcmp(mode, "ENABLED") == 0)

@@ -135,15 +135,13 @@ choose_checksum(struct call *call, char *attributes)
     const char *type = call_header(call, "x-amz-checksum-type");
     const struct checksum_kind *kind = algorithm ? checksum_find(algorithm) : NULL;
 
-    if (!algorithm)
+    if (!kind) /* dispatch.c has refused an unknown one */
         return true;
-    if (kind && !type)
+    if (!type)
         type = strcmp(kind->name, "CRC64NVME") == 0 ? "FULL_OBJECT" : "COMPOSITE";
-    if (!kind ||
-        (strcmp(type, "COMPOSITE") != 0 && (strcmp(type, "FULL_OBJECT") != 0 || kind->digest)))
+    if (strcmp(type, "COMPOSITE") != 0 && (strcmp(type, "FULL_OBJECT") != 0 || kind->digest))
         return refuse(&call->refusal, S3_INVALID_REQUEST,
-            "The checksum must be CRC32, CRC32C, CRC64NVME, SHA1 or SHA256. Its type must be "
-            "COMPOSITE, or FULL_OBJECT for a CRC.");
+            "The type of a checksum must be COMPOSITE, or FULL_OBJECT for a CRC.");
     metadata_add(attributes, "algorithm", view_of(kind->name));
     metadata_add(attributes, "type", view_of(type));
     reply_header(call, "x-amz-checksum-algorithm", view_of(kind->name));

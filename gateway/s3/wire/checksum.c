@@ -1,10 +1,12 @@
 #include "gateway/s3/wire/checksum.h"
 
+#include "base/cleanup.h"
 #include "base/crc32c.h"
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/names/base64.h"
 
+#include <ctype.h>
 #include <endian.h>
 #include <openssl/evp.h>
 #include <pthread.h>
@@ -81,6 +83,23 @@ checksum_find(const char *name)
         if (strcasecmp(name, kind->name) == 0 || strcasecmp(name, kind->header) == 0)
             return kind;
     return NULL;
+}
+
+bool
+checksum_is_known(const char *name, struct refusal *refusal)
+{
+    const bool is_header = strncasecmp(name, CHECKSUM_HEADER, strlen(CHECKSUM_HEADER)) == 0;
+
+    if (checksum_find(name))
+        return true;
+    AUTO_FREE char *algorithm = view_dup(view_of(name + (is_header ? strlen(CHECKSUM_HEADER) : 0)));
+
+    for (char *at = algorithm; *at; at++)
+        *at = (char) toupper((unsigned char) *at);
+    return refuse(refusal, S3_INVALID_REQUEST,
+        "knarr does not know the checksum algorithm '%.60s', and has changed nothing. Use CRC32, "
+        "CRC32C, CRC64NVME, SHA1 or SHA256.",
+        algorithm);
 }
 
 void

@@ -9,9 +9,12 @@
  */
 
 #include "base/view.h"
+#include "gateway/s3/wire/document.h"
 
 #include <openssl/types.h>
 #include <stdint.h>
+
+#define CHECKSUM_HEADER "x-amz-checksum-"
 
 enum { CHECKSUM_BYTES_MAX = 32, CHECKSUM_TEXT_BYTES = 72 };
 
@@ -32,6 +35,8 @@ extern const struct checksum_kind checksum_md5;
 
 /* Find a kind by name or by header, in any case; or NULL. */
 const struct checksum_kind *checksum_find(const char *name);
+/* Return true if it finds one.  Otherwise the refusal names the algorithm. */
+bool checksum_is_known(const char *name, struct refusal *);
 
 struct checksum { /* zeroed: unused, and checksum_add() does nothing */
     const struct checksum_kind *kind;

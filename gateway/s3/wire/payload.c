@@ -76,9 +76,8 @@ read_sum(struct payload *self, const struct head *head, struct refusal *refusal)
     if (trailer)
         checksum_begin(&self->sum, checksum_find(trailer));
     while (head_next(head, &header)) {
-        const struct checksum_kind *kind = view_begins(view_of(header.name), "x-amz-checksum-")
-            ? checksum_find(header.name)
-            : NULL;
+        const struct checksum_kind *kind =
+            view_begins(view_of(header.name), CHECKSUM_HEADER) ? checksum_find(header.name) : NULL;
 
         if (!kind)
             continue;
@@ -183,6 +182,9 @@ on_trailer(struct payload *self, struct refusal *refusal)
         self->needs_trailer_signature = false;
         return is_signed_by(self, true, value, refusal);
     }
+    if (strncasecmp(self->line, CHECKSUM_HEADER, strlen(CHECKSUM_HEADER)) == 0 &&
+        !checksum_is_known(self->line, refusal))
+        return false;
     if (!self->sum.kind || self->has_sum || strcasecmp(self->line, self->sum.kind->header) != 0)
         return refuse_chunks(refusal, "x-amz-trailer does not announce a trailer");
     checksum_add(&self->sha256, view_of(self->sum.kind->header));

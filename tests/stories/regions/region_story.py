@@ -56,6 +56,7 @@ def test_a_region_gives_the_answers_of_the_server_without_a_far_request(site, en
     reads = [(method, "/photos/" + key, {}, {}) for key in objects for method in ("GET", "HEAD")] + [
         ("GET", "/photos/large", {"Range": "bytes=70000-2200000"}, {}), ("GET", "/photos/large", {"Range": "bytes=-5"}, {}),
         ("GET", "/photos/a/b", {"If-None-Match": s3_api.md5(b"below")}, {}), ("GET", "/photos/a", {}, {"tagging": ""}),
+        ("GET", "/photos/large", {"x-amz-object-attributes": "ETag,Checksum,ObjectParts,ObjectSize"}, {"attributes": ""}),
         ("HEAD", "/photos", {}, {}), ("GET", "/photos", {}, {"location": ""}), ("GET", "/photos", {}, {"versions": ""}),
         ("GET", "/photos", {}, {}), ("GET", "/photos", {}, {"list-type": 2, "delimiter": "/"}),
         ("GET", "/photos", {}, {"prefix": "a", "max-keys": 2}), ("GET", "/photos", {}, {"prefix": "none/"})]

@@ -32,7 +32,7 @@ ABSENT = {
     "tags of buckets": r"put_bucket_tagging",
     "bucket logging": r"_bucket_logging",
     "signatures of version 2 in a header": r"mark\.auth_aws2",
-    "GetObjectAttributes": r"get_object_attributes\(",
+    "checksums of single parts in GetObjectAttributes": r"get_object_attributes\(",
     "torrents": r"get_object_torrent\(",
     "extensions of Ceph": r"(?i:x-rgw-)|allow-unordered|\?usage",
 }

@@ -46,6 +46,9 @@ def transfers(s3):
     large = source["large"]
     sums = [hashlib.md5(large[at:at + PART]).digest() for at in range(0, len(large), PART)]
     same(s3.head_object(**BUCKET, Key="large")["ETag"], '"%s-%d"' % (hashlib.md5(b"".join(sums)).hexdigest(), len(sums)))
+    told = s3.get_object_attributes(**BUCKET, Key="large", ObjectAttributes=["ObjectParts", "ObjectSize"])
+    same((told["ObjectSize"], told["ObjectParts"]["TotalPartsCount"], [part["Size"] for part in told["ObjectParts"]["Parts"]]),
+         (len(large), 3, [PART, PART, len(large) - 2 * PART]))
     s3.copy({**BUCKET, "Key": "large"}, "boto", "copy", Config=parts)
     s3.download_file("boto", "copy", "back", Config=parts)
     with open("back", "rb") as file:
@@ -61,6 +64,9 @@ def metadata_and_checksums(s3):
         got = s3.get_object(**page, ChecksumMode="ENABLED")  # boto3 compares the sum with the body
         same((got["Body"].read(), got[member], got["ContentType"], got["Metadata"], got.get("ContentEncoding")),
              (b"0123456789", put[member], "text/html", {"colour": "red"}, None))
+        same(s3.get_object_attributes(**page, ObjectAttributes=["Checksum"])["Checksum"][member], put[member])
+    if "ChecksumSHA512" in s3.meta.service_model.operation_model("PutObject").input_shape.members:
+        same(refusal(s3.put_object, **page, Body=b"unchecked", ChecksumAlgorithm="SHA512"), "InvalidRequest")
     same(refusal(s3.put_object, **page, Body=b"damaged", ChecksumSHA256=put[member]), "BadDigest")
     same(s3.get_object(**page, Range="bytes=4-6")["Body"].read(), b"456")
     same(refusal(s3.get_object, **page, IfMatch='"other"'), "PreconditionFailed")

@@ -209,6 +209,9 @@ def test_aws_copies_and_syncs_and_copies_a_large_object_on_the_server(site):
     aws("cp", "s3://data/a/large", "s3://data/copy")
     has(header(s3, "/data/copy", "etag"), '-2"')
     assert header(s3, "/data/copy", "x-amz-meta-colour") == "red"
+    told = json.loads(client(s3, "aws", "--endpoint-url", s3.url)(
+        "s3api", "get-object-attributes", "--bucket", "data", "--key", "copy", "--object-attributes", "ETag", "ObjectParts"))
+    assert ('"%s"' % told["ETag"], told["ObjectParts"]["TotalPartsCount"]) == (header(s3, "/data/copy", "etag"), 2)
     assert fetch(aws("presign", "s3://data/a/wörld & <x>")) == content_of(top + "/wörld & <x>")
     aws("rm", "--recursive", "s3://data/a")
     same_files(s3.stored("data"), {"copy": content_of(top + "/large")})
