@@ -44,6 +44,18 @@ change_primary(struct recovery_run *self, struct fiber *fiber, struct change cha
     return blocking_change(run_primary(self, fiber), &change, NULL, report);
 }
 
+static enum outcome
+remove_seq(struct recovery_run *self, struct fiber *fiber, struct report *report)
+{
+    const enum outcome outcome =
+        change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ }, report);
+
+    if (outcome != DONE || !self->destination->args.bucket)
+        return outcome;
+    return change_primary(self, fiber,
+        (struct change){ .kind = REMOVE_TREE, .path = SEQ_NAME_DIRECTORY }, report);
+}
+
 bool
 destination_has(struct recovery_run *self, struct fiber *fiber, struct lookup *here)
 {
@@ -763,8 +775,7 @@ destination_finish(struct recovery_run *self, struct fiber *fiber, struct report
      */
     if (outcome == DONE &&
         self->summary.counts[NOTE_UNKNOWN] + self->summary.counts[NOTE_UNFILLED] == 0)
-        outcome = change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ },
-            report);
+        outcome = remove_seq(self, fiber, report);
     destination->is_complete = recovery_is_complete(self->summary.counts);
     if (destination->extraction)
         destination->extraction->has_faults = summary_has_faults(&self->summary);

@@ -484,11 +484,15 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
     char text[MARKER_TEXT_BYTES];
     struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
     const enum outcome outcome = blocking_read(source_place(source, fiber), &reading, report);
+    const struct view found = { text, outcome == DONE ? reading.got : 0 };
     struct marker *marker = &source->marker;
 
-    marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
+    marker_parse(marker, found);
     if (marker_check_format(marker, source->name, report) != DONE)
         return REFUSED;
+    if (source->backup->bucket &&
+        marker_add_seq(source_place(source, fiber), marker, found, report) != DONE)
+        return RETRY;
     if (marker->seq > SEQ_MAX ||
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))
         marker_parse(marker, view_of(""));

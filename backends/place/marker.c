@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #define PROMOTED_LIMIT_S (UINT64_C(1) << 62)
 
@@ -160,6 +161,26 @@ marker_print(const struct marker *marker, char text[MARKER_TEXT_BYTES])
     return (size_t) length;
 }
 
+uint64_t
+marker_tag(struct view text)
+{
+    return XXH3_64bits(text.at, text.length);
+}
+
+enum outcome
+marker_add_seq(struct blocking place, struct marker *marker, struct view text,
+    struct report *report)
+{
+    struct seq_name name = { .tag = marker_tag(text) };
+    const enum outcome outcome = marker->name[0] ? seq_name_find(place, &name, report) : DONE;
+
+    if (name.seq > marker->seq) {
+        marker->seq = name.seq;
+        marker->name_of_seq = name;
+    }
+    return outcome;
+}
+
 enum outcome
 marker_read(const struct backend_kind *kind, struct backend *backend, const char *place,
     struct marker *marker, struct report *report)
@@ -167,11 +188,15 @@ marker_read(const struct backend_kind *kind, struct backend *backend, const char
     char text[MARKER_TEXT_BYTES];
     struct reading reading = { .path = PLACE_MARKER, .into = text, .length = sizeof text };
     enum outcome outcome = backend_read(kind, backend, &reading, report);
+    const struct view found = { text, outcome == DONE ? reading.got : 0 };
 
-    marker_parse(marker, (struct view){ text, outcome == DONE ? reading.got : 0 });
-    if (outcome == DONE)
-        return marker_check_format(marker, place, report);
-    return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    marker_parse(marker, found);
+    if (outcome != DONE)
+        return report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
+    outcome = marker_check_format(marker, place, report);
+    return outcome == DONE
+        ? marker_add_seq((struct blocking){ kind, backend, NULL }, marker, found, report)
+        : outcome;
 }
 
 enum outcome

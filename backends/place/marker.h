@@ -50,12 +50,14 @@
  * A bucket escapes some characters of its names (base/bucket/escaping.h), and a disk escapes none.
  * People copy one into the other, so the marker says which spelling the files have.
  *
+ * A backup in a bucket raises `seq` without rewriting the marker; see seq_name.h.
+ *
  * A place in memory has only the id. A reader never touches a place in a format that it does not
  * know. It ignores unknown lines, and drops them with its next write, so a new line that must
  * survive needs a new format.
  */
 
-#include "backends/backend.h"
+#include "backends/place/seq_name.h"
 
 #define PLACE_MARKER_NAME INTERNAL_PREFIX "-place"
 #define PLACE_MARKER "/" PLACE_MARKER_NAME
@@ -93,6 +95,7 @@ struct marker {
     bool is_narrow, has_escaped;
     char escaped[MARKER_ESCAPED_BYTES];
     uint64_t seq;
+    struct seq_name name_of_seq;        /* if that has raised `seq` */
     uint64_t promoted_s;                /* a server with a lower number is replaced */
     uint64_t demoted_seq, lost_seq;     /* or 0 */
     uint64_t plain_until_ns, plain_mac; /* the `encrypted` line, see mac_of_plain_time(); or 0 */
@@ -109,7 +112,10 @@ enum outcome marker_check_format(const struct marker *, const char *place, struc
 /* Returns the length of the text. */
 size_t marker_print(const struct marker *, char text[MARKER_TEXT_BYTES]);
 
-/* Read the marker, without a fiber. If the place has no marker: DONE, and the id is empty. */
+uint64_t marker_tag(struct view text); /* for the names that add to this text */
+/* Raise the `seq` of a marker that was parsed from this text, if the place has a name for it. */
+enum outcome marker_add_seq(struct blocking, struct marker *, struct view text, struct report *);
+/* Read the marker and its seq, without a fiber. Without a marker: DONE, and the id is empty. */
 enum outcome marker_read(const struct backend_kind *, struct backend *, const char *place,
     struct marker *, struct report *);
 /* Write the marker. The marker is durable after the next flush. */

@@ -167,11 +167,16 @@ read_seq(const struct backend_kind *kind, struct backend *backend, struct place 
     struct report *report)
 {
     char text[32] = "", *end;
+    struct seq_name name = { .tag = PRIMARY_TAG };
     size_t got;
-    const enum outcome outcome = get(kind, backend, PLACE_SEQ, text, sizeof text - 1, &got, report);
+    enum outcome outcome = get(kind, backend, PLACE_SEQ, text, sizeof text - 1, &got, report);
 
+    if (outcome == DONE)
+        outcome = seq_name_find((struct blocking){ kind, backend, NULL }, &name, report);
     place->seq = strtoull(text, &end, 10);
-    place->has_seq = got > 0 && end > text && *end == '\n';
+    place->has_seq = name.seq > 0 || (got > 0 && end > text && *end == '\n');
+    if (name.seq > place->seq)
+        place->seq = name.seq;
     return outcome;
 }
 

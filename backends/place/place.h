@@ -7,6 +7,7 @@
  *
  *     /.knarr-place        the *marker*, which names the owner (marker.h)
  *     /.knarr-place-seq    on the primary: its highest seq (actors/journal/primary/rollback.c)
+ *     /.knarr-seq          in a bucket: the highest seq, of a primary or a backup (seq_name.h)
  *     /.knarr-kit-KEY      on a backup: the recovery kit for a root key (actors/encryption/kit.h)
  *     /backend_meta.json   the *guard*, as in OpenViking: a file without content that is stored
  *                          like all others, and so shows whether they are encrypted, and how
@@ -44,8 +45,8 @@ enum place_encryption { ENCRYPTION_UNKNOWN, ENCRYPTION_NONE, ENCRYPTION_ALL, ENC
 struct place {
     struct marker marker;
     bool is_empty; /* has only knarr's own files and the files that systems put on every disk */
-    bool has_seq;  /* a primary with a complete PLACE_SEQ */
-    uint64_t seq;  /* from that file */
+    bool has_seq;  /* a primary with a complete PLACE_SEQ, or with a name in its stead */
+    uint64_t seq;  /* from these */
     enum place_encryption encryption;
     bool has_other_key; /* encrypted with an unknown key */
     bool has_old_guard; /* encrypted with a retired root key */
@@ -54,7 +55,7 @@ struct place {
 /* Inspect a place without changing it. */
 enum outcome place_inspect(const struct backend_kind *, const struct backend_args *, struct place *,
     struct report *);
-/* Open the place, and read only the marker. That takes one request, also for a remote place. */
+/* Open the place, and read only the marker and its seq. */
 enum outcome place_read_marker(const struct backend_kind *, const struct backend_args *,
     struct marker *, struct report *);
 /* Lock the directory of a backup until the handle closes. RETRY: another handle has the lock. */

@@ -273,6 +273,7 @@ take_place(struct backup *self, struct place *place, struct report *report)
     if (outcome != DONE && wanted.id[0] && !is_new && report->cause == CAUSE_NO_SPACE) {
         *place = found;
         place->marker = wanted;
+        place->marker.name_of_seq = found.marker.name_of_seq;
         outcome = DONE;
     }
     return outcome == DONE ? place_check_encryption(place, &self->args.backend, report) : outcome;
@@ -563,6 +564,26 @@ demoted_seq(const struct backup *self)
                                                             : seq;
 }
 
+/* Raise the seq of a bucket's marker. Without a name so far, the bucket has the text of ours. */
+static enum outcome
+name_seq(struct backup *backup, struct blocking place, struct report *report)
+{
+    struct marker *marker = &backup->claim->marker;
+    struct seq_name next = { marker->name_of_seq.tag, backup->claim->highest };
+    char text[MARKER_TEXT_BYTES];
+
+    if (next.seq <= marker->seq)
+        return DONE;
+    if (marker->name_of_seq.seq == 0)
+        next.tag = marker_tag((struct view){ text, marker_print(marker, text) });
+    const enum outcome outcome =
+        seq_name_store(place, &marker->name_of_seq, next, ++backup->number, report);
+
+    if (outcome == DONE)
+        marker->seq = next.seq;
+    return outcome;
+}
+
 static enum outcome
 write_marker(struct backup *backup, struct blocking place, struct report *report)
 {
@@ -580,6 +601,10 @@ write_marker(struct backup *backup, struct blocking place, struct report *report
     marker.demoted_seq = demoted_seq(backup);
     if (self->is_rescued)
         marker.lost_seq = 0;
+    if (backup_is_bucket(backup) && !self->lacks_run &&
+        marker.demoted_seq == self->marker.demoted_seq && marker.lost_seq == self->marker.lost_seq)
+        return name_seq(backup, place, report);
+    marker.name_of_seq = (struct seq_name){};
     put.size = marker_print(&marker, text);
     file_watch_stop(&backup->marker_watch);
     outcome = blocking_change(place, &put, text, report);
@@ -595,6 +620,14 @@ enum outcome
 claim_prepare_segment(struct backup *self, struct blocking place, struct report *report)
 {
     return claim_precedes_segments(self->claim) ? write_marker(self, place, report) : DONE;
+}
+
+static enum outcome
+end_session(struct backup *self, struct report *report)
+{
+    place_report_replaced(&self->args.backend, report);
+    backup_fail(self, report);
+    return RETRY;
 }
 
 /* Read the marker, and renew the fence. Another server's marker ends the session. */
@@ -615,13 +648,22 @@ check_marker(struct backup *self, struct blocking place, struct report *report)
     }
     self->claim->refusal.text[0] = '\0';
     marker_parse(&found, (struct view){ text, reading.got });
-    if (!is_our_marker(&written, &found)) {
-        place_report_replaced(&self->args.backend, report);
-        backup_fail(self, report);
-        return RETRY;
-    }
+    if (written.name_of_seq.tag == marker_tag((struct view){ text, reading.got }))
+        found.seq = written.seq; /* see has_lost_name() */
+    if (!is_our_marker(&written, &found))
+        return end_session(self, report);
     self->claim->fence.until_ms = MAX(self->claim->fence.until_ms, until_ms);
     return DONE;
+}
+
+/* Return true if the bucket was set back. The name may also go because a segment gets the next one. */
+static bool
+has_lost_name(const struct claim *self, struct blocking place)
+{
+    const struct seq_name name = self->marker.name_of_seq;
+
+    return name.seq > 0 && seq_name_is_gone(place, name) &&
+        self->marker.name_of_seq.seq == name.seq;
 }
 
 static enum outcome
@@ -659,6 +701,8 @@ renew_marker(struct backup *self, struct blocking place, struct report *report)
             backup_fail(self, report);
         return RETRY;
     }
+    if (has_lost_name(self->claim, place))
+        return end_session(self, report);
     if (has_news(self->claim))
         write_marker(self, place, report); /* after a failure, the next renewal tries again */
     return DONE;

@@ -8,12 +8,14 @@
 #include "actors/journal/primary/primary.h"
 #include "backends/place/lifecycle_watch.h"
 #include "backends/place/prefixes.h"
+#include "backends/place/seq_name.h"
 
 /*
  * The seq that we last wrote to the primary, to notice if an older copy replaces it (rollback.c).
  */
 struct rollback {
     uint64_t seq;
+    struct seq_name name; /* the last that a bucket has got */
     bool is_on, is_written;
 };
 

@@ -4,7 +4,7 @@
  * The markers tell two runs of the server apart (backends/place/marker.h).  Within a run,
  * only the highest change tells. Each checkpoint writes that number to
  * /.knarr-place-seq and to the catalog. A lower number in the file stops the start
- * (backends/place/ownership.c).
+ * (backends/place/ownership.c). A bucket gets a name instead (backends/place/seq_name.h).
  *
  * The primary's number is durable in the journal before the file gets the number, and durable in
  * the file before the catalog gets the number. So no crash looks like a rollback. A number above
@@ -33,6 +33,18 @@ write_seq(struct journal *self, struct step *step)
     return outcome;
 }
 
+static enum outcome
+store_name(struct journal *self, struct step *step)
+{
+    struct rollback *rollback = &self->primary->rollback;
+    const struct seq_name next = { PRIMARY_TAG, rollback->seq };
+    const enum outcome outcome =
+        seq_name_store(step->place, &rollback->name, next, primary_number(self), &step->report);
+
+    rollback->is_written = outcome == DONE;
+    return outcome;
+}
+
 void
 rollback_note_primary(struct journal *self)
 {
@@ -42,15 +54,18 @@ rollback_note_primary(struct journal *self)
         return;
     assert(rollback->seq <= self->durable_seq);
     rollback->seq = self->durable_seq;
-    primary_start(self,
-        (struct step){ .run = write_seq,
-            .path = PLACE_SEQ,
-            .text = memory_print("%" PRIu64 "\n", rollback->seq) });
+    if (self->primary_kind->traits & HAS_NO_NETWORK)
+        primary_start(self,
+            (struct step){ .run = write_seq,
+                .path = PLACE_SEQ,
+                .text = memory_print("%" PRIu64 "\n", rollback->seq) });
+    else if (rollback->seq > 0)
+        primary_start(self, (struct step){ .run = store_name, .path = SEQ_NAME_DIRECTORY });
 }
 
 /*
- * Copy the number from the primary's file to the catalog, but only for a disk. In a bucket, a late
- * request may bring an older number back.
+ * Copy the number from the primary's file to the catalog, but only for a disk. A bucket's listing may
+ * lag, and show an older number.
  */
 enum outcome
 rollback_commit(struct journal *self, struct report *report)

@@ -4,6 +4,7 @@
 #include "actors/server/places/primary.h"
 #include "actors/verifier/proxy.h"
 #include "backends/shorthand.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/health/remedy.h"
@@ -17,9 +18,11 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define LEASE "/" INTERNAL_PREFIX "-lease"
+#define QUESTION "\nasks " /* followed by a run, and its BOOT INODE */
 #define TAKE_OVER ". To take over, make sure that the other server has stopped, and run: "
 
 enum {
@@ -29,21 +32,24 @@ enum {
     SILENT_MS = 15000,
     TRIES = 3,
     BOOT_BYTES = 37,
-    TEXT_BYTES = MARKER_USER_BYTES + 128,
+    HOME_BYTES = BOOT_BYTES + 21,
+    TEXT_BYTES = MARKER_USER_BYTES + 256,
 };
 
 struct bucket_lease {
     const struct backend_kind *kind;
     struct backend *backend;
     char *place;
+    uint64_t id;                /* RUN */
+    char home[HOME_BYTES];      /* BOOT INODE */
     char workspace[TEXT_BYTES]; /* the beginning of every lease of this workspace */
     char run[TEXT_BYTES];       /* the beginning of every lease of this run */
     char user[MARKER_USER_BYTES];
     uint64_t count, valid_until_ms;
     bool is_held;
 
-    char seen[TEXT_BYTES]; /* the last lease of another workspace */
-    uint64_t seen_ms;
+    char asked[TEXT_BYTES]; /* the lease of another workspace, with our question */
+    uint64_t asked_ms;
 };
 
 /* ---- the object -------------------------------------------------------------------------- */
@@ -65,18 +71,29 @@ read_lease(struct bucket_lease *self, char text[TEXT_BYTES], struct report *repo
     return outcome != DONE && report->cause == CAUSE_NOT_FOUND ? DONE : outcome;
 }
 
+/* The first attempt to replace another server's text only learns its version. Read again after it. */
 static enum outcome
-write_lease(struct bucket_lease *self, struct report *report)
+write_text(struct bucket_lease *self, const char *text, struct report *report)
 {
-    char text[TEXT_BYTES + 32];
     const struct change change = { .kind = PUT,
         .path = LEASE,
         .seq = 1,
-        .size = (uint64_t) snprintf(text, sizeof text, "%s%" PRIu64 "\n", self->run, ++self->count),
+        .size = strlen(text),
         .mode = 0600,
         .is_conditional = true };
 
     return backend_change(self->kind, self->backend, &change, text, report);
+}
+
+/* Write our lease, as the answer to the question in the present one, if that has any. */
+static enum outcome
+write_lease(struct bucket_lease *self, const char *present, struct report *report)
+{
+    const char *question = strstr(present, QUESTION);
+    const char *asker = question ? strchrnul(question + strlen(QUESTION), ' ') : "\n";
+    AUTO_FREE char *text = memory_print("%s%" PRIu64 "%s", self->run, ++self->count, asker);
+
+    return write_text(self, text, report);
 }
 
 static enum outcome
@@ -103,17 +120,16 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
     char boot[BOOT_BYTES];
     struct stat workspace = { .st_ino = 0 };
     struct backend_args args;
-    uint64_t run;
 
-    if (RAND_bytes((unsigned char *) &run, sizeof run) != 1)
+    if (RAND_bytes((unsigned char *) &self->id, sizeof self->id) != 1)
         memory_exhausted();
     primary_print_user(conf, self->user);
     workspace_read_text("/proc/sys/kernel/random", "boot_id", boot, sizeof boot);
     disk->statat(AT_FDCWD, conf->workspace, &workspace);
-    snprintf(self->workspace, sizeof self->workspace, "%s\n%s %" PRIu64 "\n", self->user, boot,
-        (uint64_t) workspace.st_ino);
+    snprintf(self->home, sizeof self->home, "%s %" PRIu64, boot, (uint64_t) workspace.st_ino);
+    snprintf(self->workspace, sizeof self->workspace, "%s\n%s\n", self->user, self->home);
     snprintf(self->run, sizeof self->run, "%.*s%016" PRIx64 "\n", TEXT_BYTES - 32, self->workspace,
-        run);
+        self->id);
     self->place = memory_copy(conf->primary.place, strlen(conf->primary.place));
     self->kind = place_kind(conf->primary.kind);
     backend_args_of(conf, &conf->primary, &args);
@@ -123,19 +139,71 @@ lease_new(struct bucket_lease **lease, const struct conf *conf, struct report *r
     return self->kind->open(&self->backend, &args, report);
 }
 
-/* Check another server's lease for renewals. DONE: that server is dead. REFUSED: it runs. */
 static enum outcome
-watch_other_server(struct bucket_lease *self, const char *text, struct report *report)
+refuse_take_over(const struct bucket_lease *self, const struct conf *conf, const char *user,
+    struct report *report)
 {
-    const bool is_first = !self->seen[0];
+    return report_other_server(self, user, REFUSED,
+        conf && conf_keeps_manifests(conf) ? TAKE_OVER CMD "knarr recover" CMD_END
+                                           : TAKE_OVER CMD "knarr backup accept primary" CMD_END,
+        report);
+}
 
-    if (strcmp(self->seen, text) != 0) {
-        snprintf(self->seen, sizeof self->seen, "%s", text);
-        self->seen_ms = clock_ms();
-        if (!is_first)
-            return report_other_server(self, text, REFUSED, "", report);
+/* Return true if the lease is the answer to a question from this workspace. */
+static bool
+has_answered(const struct bucket_lease *self, const char *text)
+{
+    AUTO_FREE char *end = memory_print(" %s\n", self->home);
+
+    return !strstr(text, QUESTION) && strstr(text, end);
+}
+
+/*
+ * Add our question to another server's lease, in place of an older one. Its holder can renew only
+ * with a read that has begun before our write has ended, so the time counts from there.
+ */
+static enum outcome
+ask(struct bucket_lease *self, const char *text, struct report *report)
+{
+    const char *older = strstr(text, QUESTION);
+    const size_t length = older ? (size_t) (older - text) : strlen(text) - 1;
+    AUTO_FREE char *asked = memory_print("%.*s" QUESTION "%016" PRIx64 " %s\n",
+        (int) MIN(length, TEXT_BYTES - HOME_BYTES - 32), text, self->id, self->home);
+    const enum outcome outcome = write_text(self, asked, report);
+
+    if (outcome == DONE) {
+        snprintf(self->asked, sizeof self->asked, "%s", asked);
+        self->asked_ms = clock_ms();
     }
-    if (clock_ms() < self->seen_ms + SILENT_MS)
+    return outcome;
+}
+
+/* Read the lease, and ask its holder, unless we have done so. `conf` is NULL for an operator. */
+static enum outcome
+read_and_ask(struct bucket_lease *self, const struct conf *conf, char text[TEXT_BYTES],
+    struct report *report)
+{
+    enum outcome outcome = RETRY;
+
+    for (int tries = 0; outcome == RETRY && tries < TRIES; tries++) {
+        outcome = read_lease(self, text, report);
+        if (outcome != DONE || !text[0] || begins(text, self->workspace) || self->asked[0])
+            return outcome;
+        if (conf && has_answered(self, text))
+            return refuse_take_over(self, conf, text, report);
+        outcome = ask(self, text, report);
+    }
+    return outcome == DONE ? read_lease(self, text, report) : outcome;
+}
+
+/* Look for the answer to our question. DONE: the other server is dead. REFUSED: it runs. */
+static enum outcome
+watch_other_server(struct bucket_lease *self, const char *text, uint64_t read_ms,
+    struct report *report)
+{
+    if (strcmp(self->asked, text) != 0)
+        return report_other_server(self, text, REFUSED, "", report);
+    if (read_ms < self->asked_ms + SILENT_MS)
         return report_other_server(self, text, RETRY, ", or has crashed; it has 15 s to answer",
             report);
     return DONE;
@@ -161,10 +229,7 @@ check_last_user(struct bucket_lease *self, const struct conf *conf, struct works
         return REFUSED;
     if (last->until == 0 && (last->id == known.run_id || last->id == known.next_run_id))
         return DONE;
-    return report_other_server(self, marker.used_by, REFUSED,
-        conf && conf_keeps_manifests(conf) ? TAKE_OVER CMD "knarr recover" CMD_END
-                                           : TAKE_OVER CMD "knarr backup accept primary" CMD_END,
-        report);
+    return refuse_take_over(self, conf, marker.used_by, report);
 }
 
 /* Even an operator cannot take the lease of a primary in an unknown format. */
@@ -195,7 +260,7 @@ enum outcome
 bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct workspace *workspace,
     struct report *report)
 {
-    const uint64_t began_ms = clock_boot_ms();
+    const uint64_t began_ms = clock_boot_ms(), read_ms = clock_ms();
     char text[TEXT_BYTES];
     struct bucket_lease *self;
     enum outcome outcome = DONE;
@@ -209,13 +274,13 @@ bucket_lease_take(struct bucket_lease **lease, const struct conf *conf, struct w
         outcome =
             workspace ? check_last_user(self, conf, workspace, report) : check_format(self, report);
     if (outcome == DONE)
-        outcome = read_lease(self, text, report);
+        outcome = read_and_ask(self, workspace ? conf : NULL, text, report);
     if (outcome == DONE && text[0] && !begins(text, self->workspace))
-        outcome = watch_other_server(self, text, report);
+        outcome = watch_other_server(self, text, read_ms, report);
     if (outcome == DONE && text[0])
         outcome = remove_lease(self, report);
     if (outcome == DONE)
-        outcome = write_lease(self, report);
+        outcome = write_lease(self, "", report);
     self->is_held = outcome == DONE;
     self->valid_until_ms = began_ms + VALID_MS;
     return outcome;
@@ -260,8 +325,8 @@ bucket_lease_free(struct bucket_lease **lease)
 /* ---- while the server runs --------------------------------------------------------------- */
 
 /*
- * Read the lease, and write the next lease. REFUSED: another server has the lease, or has come and
- * gone since the last renewal.
+ * Read the lease, and answer a question. REFUSED: another server has the lease, or has come and gone
+ * since the last renewal.
  */
 static enum outcome
 renew_once(struct bucket_lease *self, struct report *report)
@@ -279,7 +344,7 @@ renew_once(struct bucket_lease *self, struct report *report)
         if (outcome != DONE)
             return report->cause == CAUSE_CONFLICT ? outcome : RETRY;
     }
-    if (write_lease(self, report) != DONE)
+    if ((!text[0] || strstr(text, QUESTION)) && write_lease(self, text, report) != DONE)
         return RETRY;
     self->valid_until_ms = began_ms + VALID_MS;
     return DONE;

@@ -4,18 +4,24 @@
 /*
  * bucket_lease - allows only one server at a time to use a primary in a bucket.
  *
- * A directory has a lock.  A bucket has the object /.knarr-lease.  Its text changes with every
- * renewal:
+ * A directory has a lock.  A bucket has the object /.knarr-lease:
  *
  *     HOST:WORKSPACE      for people
  *     BOOT INODE          of the machine, and of the workspace
  *     RUN                 a random number for the run of the server
- *     COUNT               of renewals
+ *     COUNT               of this run's writes, and the BOOT INODE that has asked last
+ *     asks RUN BOOT INODE only while another server waits for the answer
  *
- *     start ──▶ read ──▶ no lease, or of this workspace ──▶ write ──▶ every 5 s: read, write
- *                 └────▶ of another workspace: wait                        │
+ * Some services allow an object only 1,000 versions. So the holder renews its lease by reading it, and
+ * writes only to answer another server that asks whether it still runs:
+ *
+ *     start ──▶ read ──▶ no lease, or of this workspace ──▶ write ──▶ every 5 s: read
+ *                 └────▶ of another workspace: ask                         ├── a question: write
  *                          ├── no change for 15 s ──▶ write                └── of another server:
  *                          └── a change: the other server runs, refuse         end at once
+ *
+ * A server that has got an answer does not ask that run again, or a loop of restarts would use up the
+ * versions. It needs an operator from then on.
  *
  * Every write names the version that it replaces.  If two servers write at the same time, one write
  * fails.  Some services ignore the condition; there, the next read finds the other server.

@@ -10,12 +10,8 @@ import pytest
 from proxy import Proxy
 from services import Ceph
 from support import MIB, Site, has, until
-from support.buckets import content, error, objects, store
+from support.buckets import error, objects, store, stored_seqs
 from support.trees import make
-
-
-def marker(service):
-    return content(service, ".knarr-place", "openviking/")
 
 
 def test_an_idle_server_reads_the_marker_before_its_next_change(site):
@@ -24,7 +20,7 @@ def test_an_idle_server_reads_the_marker_before_its_next_change(site):
         site.start()
         site.write("doc", "old", "--wait")
         site.in_sync()
-        until(lambda: b"\nseq 1\n" in marker(service), "the marker has the change, so its next check is a minute away")
+        until(lambda: stored_seqs(service) == [1], "the marker has the change, so its next check is a minute away")
         os.mkdir(site.path("new"))
         new = Site(site.programs, site.path("new"))
         try:
@@ -124,7 +120,7 @@ def test_an_idle_bucket_that_stops_answering_is_down(site, service):
         site.start()
         site.write("doc", "old")
         site.in_sync()
-        until(lambda: b"\nseq 1\n" in marker(service), "the backup has nothing left to write")
+        until(lambda: stored_seqs(service) == [1], "the backup has nothing left to write")
         proxy.choose_fault = lambda method, path: "cut"
         until(lambda: "backup_down" in site.logged(), "two checks of the marker have failed", seconds=240)
         assert site.status("store")["state"] == "down"

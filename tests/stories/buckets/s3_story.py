@@ -676,7 +676,7 @@ def requests_of(site, service, proxy, command):
     counts = dict.fromkeys(VERBS, 0)
     for request, times in proxy.count().items():
         lists_priors = request.endswith((".knarr-prior", ".knarr-prior%2F"))
-        if lists_priors or any(name in request for name in (".knarr-lease", ".knarr-place", ".knarr-manifest")):
+        if lists_priors or any(name in request for name in (".knarr-lease", ".knarr-place", ".knarr-seq", ".knarr-manifest")):
             continue
         counts["LIST" if "list-type" in request else request.split()[0]] += times
     return ", ".join(verb if times == 1 else "%d %s" % (times, verb) for verb, times in counts.items() if times) or "-"

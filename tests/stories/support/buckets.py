@@ -36,6 +36,11 @@ def objects(service, prefix="openviking/default/resources/"):
     return service.objects(prefix)
 
 
+def stored_seqs(service):
+    """Return the numbers in the names that record the highest change."""
+    return [int(name.split("-")[1], 16) for name in objects(service, "openviking/.knarr-seq/")]
+
+
 def notes(service):
     """Return the notes of unfinished uploads."""
     return [name for name in objects(service, NOTES) if not name.endswith("-blocks")]

@@ -19,7 +19,7 @@ from support.encryption import configure
 QUIET_SECONDS = 2.2  # a backup delays no segment for longer
 WRITES = ("PUT", "COPY", "POST", "LIST")  # services charge about twelve times as much as for READS
 READS = ("GET", "HEAD")
-SUBJECTS = {".knarr-manifest": "segment", ".knarr-place": "marker"}  # any other subject is "file"
+SUBJECTS = {".knarr-manifest": "segment", ".knarr-place": "marker", ".knarr-seq": "marker"}  # any other subject is "file"
 DENIED = 403, [], b"<Error><Code>AccessDenied</Code></Error>"
 LARGE = bytes(range(256)) * 4096
 
