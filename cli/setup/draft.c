@@ -5,6 +5,7 @@
 #include "actors/server/places/workspace.h"
 #include "backends/place/ownership.h"
 #include "backends/place/place.h"
+#include "backends/place/round_trip.h"
 #include "backends/s3/s3.h"
 #include "base/disk.h"
 #include "base/health/remedy.h"
@@ -120,6 +121,32 @@ check_lifecycle(const struct conf *conf, const struct conf_backend *backup, stru
     return DONE;
 }
 
+/*
+ * Refuse a bucket that takes a file and does not give it back, since nothing else would show that
+ * before a recovery. One that takes no file gets only a warning: the status will report it, and the
+ * cure may be a setting of the backup, such as `headers`.
+ */
+static enum outcome
+check_service(const struct conf *conf, const struct conf_backend *backup, struct report *report)
+{
+    struct backend_args args;
+    struct report found;
+
+    if (check_lifecycle(conf, backup, report) != DONE)
+        return REFUSED;
+    backend_args_of(conf, backup, &args);
+    const enum round_trip result = round_trip_run(&args, backup->is_encrypted, &found);
+
+    if (result == ROUND_TRIP_FAILED)
+        return report_set(report, REFUSED, CAUSE_CONFIG,
+            "the bucket failed a test: %.300s. To fix this: %s", found.text,
+            remedy_for_round_trip(found.cause));
+    if (result == ROUND_TRIP_INCOMPLETE)
+        text_line(stderr, "knarr: warning: the test of the bucket is incomplete, because %s",
+            found.text);
+    return DONE;
+}
+
 static enum outcome
 check_bucket(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
@@ -132,7 +159,7 @@ check_bucket(const struct conf *conf, const struct conf_backend *backup, struct 
     if (outcome != DONE)
         return outcome;
     if (place.is_empty && !place.marker.id[0])
-        return check_lifecycle(conf, backup, report);
+        return check_service(conf, backup, report);
     report_set(report, REFUSED, CAUSE_CONFIG,
         "%.200s has files, and init does not import files. Choose a new prefix, such as "
         "%.100s/knarr",
@@ -225,7 +252,7 @@ check_added(const struct conf *conf, const struct conf_backend *backup, struct r
         check_unused(conf, backup, report) != DONE)
         return REFUSED;
     if (backup->bucket)
-        return check_lifecycle(conf, backup, report);
+        return check_service(conf, backup, report);
     point = find_unmounted(&backup->resolved, &(bool){ false });
     if (point)
         fprintf(stderr, "knarr: warning: nothing is mounted at %s\n", point);

@@ -428,6 +428,8 @@ check_store(struct tested *self)
     char label[CHECK_LABEL_BYTES];
 
     doctor_check_service(self->doctor, &self->args, label_of(self, "service", label));
+    doctor_check_round_trip(self->doctor, &self->args, self->conf->is_encrypted,
+        label_of(self, "round trip", label));
     doctor_check_lifecycle(self->doctor, &self->args, label_of(self, "lifecycle", label));
     if (self->conf->keep_days > 0)
         doctor_check_versions(self->doctor, &self->args, self->conf,

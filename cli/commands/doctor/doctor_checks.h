@@ -106,6 +106,9 @@ char *find_unmounted(const struct resolved_path *, bool *is_listed);
 /* doctor_store.c: only for object stores. */
 const char *remedy_at_store(enum cause);
 void doctor_check_service(struct doctor *, const struct backend_args *, const char *label);
+const char *remedy_for_round_trip(enum cause); /* after ROUND_TRIP_FAILED */
+void doctor_check_round_trip(struct doctor *, const struct backend_args *, bool is_encrypted,
+    const char *label);
 void doctor_check_lifecycle(struct doctor *, const struct backend_args *, const char *label);
 
 /* Check that the bucket keeps versions as the backup's settings ask, and say how far they reach. */

@@ -2,6 +2,7 @@
 
 #include "cli/commands/doctor/doctor_checks.h"
 
+#include "backends/place/round_trip.h"
 #include "backends/s3/s3.h"
 #include "backends/shorthand.h"
 #include "base/clock.h"
@@ -110,6 +111,38 @@ doctor_check_service(struct doctor *doctor, const struct backend_args *args, con
         report_traits(doctor, &traits, label);
     else
         checks_fail(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
+}
+
+const char *
+remedy_for_round_trip(enum cause cause)
+{
+    switch (cause) {
+    case CAUSE_PERMISSION_DENIED:
+    case CAUSE_ARCHIVED:
+    case CAUSE_CONFIG:
+    case CAUSE_NETWORK:
+    case CAUSE_TIMEOUT:
+    case CAUSE_BUSY: return remedy_at_store(cause);
+    default:
+        return "if the endpoint is a proxy or a CDN, use the service's own address; otherwise "
+               "choose another service, because a recovery would lack such files";
+    }
+}
+
+void
+doctor_check_round_trip(struct doctor *doctor, const struct backend_args *args, bool is_encrypted,
+    const char *label)
+{
+    struct report report;
+    const enum round_trip result = round_trip_run(args, is_encrypted, &report);
+
+    if (result == ROUND_TRIP_FAILED)
+        checks_fail(doctor->checks, label, remedy_for_round_trip(report.cause), "%s", report.text);
+    else if (result == ROUND_TRIP_INCOMPLETE)
+        checks_warn(doctor->checks, label, remedy_at_store(report.cause), "%s", report.text);
+    else
+        checks_pass(doctor->checks, label,
+            "empty, large, compressed, encrypted and oddly named files come back unchanged");
 }
 
 void
