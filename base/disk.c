@@ -216,12 +216,23 @@ type_of(int fd)
     return fstatfs(fd, &found) == 0 ? (uint32_t) found.f_type : 0;
 }
 
-static bool
-real_is_fuse(int fd)
+bool
+disk_syncs_only_writers(int fd)
+{
+    const unsigned long cifs = 0xff534d42, smb2 = 0xfe534d42;
+    const unsigned long type = disk->type ? disk->type(fd) : 0;
+
+    return type == cifs || type == smb2;
+}
+
+/* NFS has no such call either, but its client commits each file that it writes out. */
+bool
+disk_ignores_syncfs(int fd)
 {
     const unsigned long fuse = 0x65735546;
+    const unsigned long type = disk->type ? disk->type(fd) : 0;
 
-    return type_of(fd) == fuse;
+    return type == fuse || type == V9FS_MAGIC || disk_syncs_only_writers(fd);
 }
 
 static bool
@@ -376,7 +387,7 @@ const struct disk disk_real = {
     .linkat = real_linkat,
     .has_unnamed = real_has_unnamed,
     .may_hold = real_may_hold,
-    .is_fuse = real_is_fuse,
+    .type = type_of,
     .unlinkat = unlinkat,
     .chmod = real_chmod,
     .utimens = futimens,
@@ -680,8 +691,8 @@ disk_sync_parent(const char *path)
 }
 
 /*
- * Linux passes no syncfs on to FUSE, and many programs there ignore the sync of a directory. But
- * the sync of a new file makes ext4 or XFS behind the mount commit all earlier changes of names.
+ * Where syncfs has no effect, the sync of a directory often has none either. But the sync of a new
+ * file makes ext4 or XFS behind the mount commit all earlier changes of names.
  */
 bool
 disk_sync_file_system(int dir)
@@ -690,7 +701,7 @@ disk_sync_file_system(int dir)
     bool is_synced;
     int fd;
 
-    if (!disk->is_fuse || !disk->is_fuse(dir))
+    if (!disk_ignores_syncfs(dir))
         return disk->syncfs(dir) == 0;
     if (disk->syncfs(dir) != 0 || (disk->sync(dir) != 0 && errno != EINVAL && errno != ENOTSUP))
         return false;

@@ -59,8 +59,8 @@ struct disk {
      * system must allow the rename and the removal of an open file without a trace. NULL: never.
      */
     bool (*may_hold)(int fd);
-    /* Is this a FUSE mount, where syncfs() may succeed without any effect? NULL: never. */
-    bool (*is_fuse)(int fd);
+    /* The type of the file system, as in statfs(); 0: unknown. NULL: always unknown. */
+    unsigned long (*type)(int fd);
     int (*unlinkat)(int dir, const char *name, int flags);
     int (*chmod)(int fd, mode_t mode); /* also with O_PATH */
     int (*utimens)(int fd, const struct timespec times[2]);
@@ -96,6 +96,10 @@ bool disk_links_slowly(int fd);
  * not be removable, and syncfs() may end before the disk has the data.
  */
 bool disk_is_native(int fd);
+/* Return true if syncfs() may succeed without any effect: on FUSE, SMB and 9p. */
+bool disk_ignores_syncfs(int fd);
+/* Return true if fsync() has no effect unless the file is open for writing: on SMB. */
+bool disk_syncs_only_writers(int fd);
 /* Return false on FAT and exFAT, which write a hole as zeros. */
 bool disk_keeps_holes(int fd);
 
@@ -155,8 +159,8 @@ bool disk_replace_file(const char *path, const void *from, size_t bytes);
 /* Make the creation, rename or removal of `path` durable. */
 bool disk_sync_parent(const char *path);
 /*
- * Sync the file system of an open directory. On FUSE, that covers only names, directories and
- * links, so sync the content of each file yourself. Uses a temporary file in the directory there.
+ * Sync the file system of an open directory. If it ignores syncfs(), that covers only names,
+ * directories and links, by a temporary file in the directory. Sync each file's content yourself.
  */
 bool disk_sync_file_system(int dir);
 

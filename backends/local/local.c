@@ -177,8 +177,9 @@ open_root(struct backend *self, const struct backend_args *args, struct report *
         make_private_if_new(self->root, found.st_mode);
     self->device = found.st_dev;
     self->has_unnamed = disk->has_unnamed && disk->has_unnamed(self->root);
-    if (!args->is_reader && disk->is_fuse && disk->is_fuse(self->root))
+    if (!args->is_reader && disk_ignores_syncfs(self->root))
         self->fuse = fuse_new(self->trash_ns);
+    self->syncs_only_writers = self->fuse && disk_syncs_only_writers(self->root);
     fs_limits_probe(&self->limits, self->root, args);
     self->has_attribute_files = attributes_need_files(self);
     return DONE;

@@ -1,5 +1,5 @@
 /*
- * local_fuse - what a flush must do on FUSE, where syncfs succeeds without reaching the disk.
+ * local_fuse - what a flush must do on FUSE, SMB and 9p, where syncfs does not reach the disk.
  *
  * Linux passes an fsync on to the program behind the mount, but as a rule no syncfs. So a flush
  * syncs each changed file and directory, many at a time. It finds them by their paths, because FUSE
@@ -10,6 +10,9 @@
  * rename without any sync. So a flush ends by syncing a new, empty file. That makes ext4 or XFS
  * behind the mount commit its log, with all earlier changes of names. In a pool, it reaches only
  * the disk that gets the file.
+ *
+ * Linux's SMB client also ignores the fsync of a directory, and that of a file which is open only
+ * for reading. So there a flush opens each file for writing. Test: smb_story.py.
  *
  * A killed process may have left unsynced files, which the next one finds done. We cannot sync a
  * whole store at each start, and sync() would hang on any dead share of the machine. So a lookup
@@ -55,13 +58,13 @@ struct chosen_notes {
 
 /*
  * Return true if a path that fails to open with this error needs no sync: it is gone, it is no
- * file, or we have synced it before it got a mode that shuts us out.
+ * file, we cannot have written it, or we have synced it before it got a mode that shuts us out.
  */
 static bool
 needs_no_sync(int error)
 {
     return error == ENOENT || error == ENOTDIR || error == ELOOP || error == ENXIO ||
-        error == EACCES;
+        error == EISDIR || error == EROFS || error == EACCES;
 }
 
 /* EINVAL and ENOTSUP mean that the file cannot be synced at all, not that a write has failed. */
@@ -73,11 +76,18 @@ sync_and_close(struct backend *self, int fd)
     disk->close(fd);
 }
 
-static void
-sync_path(struct backend *self, const char *path)
+uint32_t
+fuse_needed_mode(const struct backend *self)
 {
+    return self->syncs_only_writers ? S_IRUSR | S_IWUSR : S_IRUSR;
+}
+
+void
+fuse_sync_path(struct backend *self, const char *path)
+{
+    const int access = self->syncs_only_writers ? O_WRONLY : O_RDONLY;
     const int fd = disk->openat(self->root, path[1] ? path + 1 : ".",
-        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
+        access | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
 
     if (fd >= 0)
         sync_and_close(self, fd);
@@ -107,7 +117,7 @@ sync_note(void *context, size_t index)
 
     mutex_lock(&note->mutex);
     if (!note->is_synced && chosen->place->sync_error == 0)
-        sync_path(chosen->place, note->path);
+        fuse_sync_path(chosen->place, note->path);
     note->is_synced = true;
     mutex_unlock(&note->mutex);
 }
@@ -209,9 +219,9 @@ fuse_release(struct backend *self, const char *path)
 
 /* Return true if we may be unable to open the path of the change, or those below, afterwards. */
 static bool
-shuts_us_out(const struct change *change)
+shuts_us_out(const struct backend *self, const struct change *change)
 {
-    const uint32_t needed = S_IRUSR | S_IXUSR;
+    const uint32_t needed = fuse_needed_mode(self) | S_IXUSR;
 
     return (change->kind == CHMOD || change->kind == MKDIR) && (change->mode & needed) != needed;
 }
@@ -235,11 +245,11 @@ fuse_prepare(struct backend *self, const struct change *change)
 
     if (!self->fuse)
         return;
-    if (is_removal || change->kind == RENAME || shuts_us_out(change))
+    if (is_removal || change->kind == RENAME || shuts_us_out(self, change))
         fuse_release(self, change->path);
     if (change->to)
         fuse_release(self, change->to);
-    if (moves_notes(self->fuse, change) || shuts_us_out(change))
+    if (moves_notes(self->fuse, change) || shuts_us_out(self, change))
         sync_waiting(self, view_of(change->path));
 }
 

@@ -104,6 +104,7 @@ struct backend {
     uint64_t generation;                 /* increases when a directory is moved or removed */
 
     struct open_file *notes; /* what the next flush must sync; see notes_add() */
+    bool syncs_only_writers; /* see disk_syncs_only_writers() */
     bool lacks_notes;        /* `notes` is incomplete, so the next flush is a syncfs */
     uint64_t notes_paid_ms;  /* limits the rate of notes */
     struct fuse *fuse;       /* or NULL: the place is not on FUSE, or is only read */
@@ -295,8 +296,10 @@ enum outcome local_sync_file(struct backend *, struct fiber *, const char *path,
 
 struct fuse *fuse_new(uint64_t opened_ns);
 void fuse_free(struct fuse **);
-void fuse_note(struct backend *, struct view path); /* for notes_add() */
-/* The next four functions do nothing in a place that is not on FUSE. */
+void fuse_note(struct backend *, struct view path);      /* for notes_add() */
+void fuse_sync_path(struct backend *, const char *path); /* at once; a failure sets sync_error */
+uint32_t fuse_needed_mode(const struct backend *);       /* for a flush to sync a file */
+/* The next four functions do nothing in a place where syncfs works. */
 
 /* Note a file that a lookup has found, if a killed process may have left it unsynced. */
 void fuse_note_if_inherited(struct backend *, const char *path, const struct stat *);

@@ -85,6 +85,11 @@ sync_if_replacing(struct backend *self, int from_dir, int to_dir, const struct c
 
     if (!temporary_needs_sync(self, to_dir, name_of(change->to)))
         return 0;
+    if (self->syncs_only_writers) {
+        fuse_sync_path(self, change->path);
+        errno = self->sync_error;
+        return errno == 0 ? 0 : -1;
+    }
     fd = disk->openat(from_dir, name_of(change->path),
         O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0)

@@ -124,8 +124,8 @@ finish_temporary(struct backend *self, const struct upload *upload, struct repor
     if (attributes_write_new(self, temporary->fd, change->attributes,
             &upload->draft->summing.sums) != 0)
         return attributes_failed(self, errno, change->path, report);
-    /* On FUSE a flush opens the file again, which this mode forbids. */
-    if (self->fuse && !(change->mode & S_IRUSR) && disk->sync(temporary->fd) != 0)
+    /* On FUSE or SMB a flush opens the file again, which this mode forbids. */
+    if (self->fuse && (~change->mode & fuse_needed_mode(self)) && disk->sync(temporary->fd) != 0)
         return local_failed(self, errno, "finish", change->path, report);
     if (!needs_sync(self, upload))
         return DONE;

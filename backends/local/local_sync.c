@@ -18,7 +18,7 @@
  * The first flush of a handle is a syncfs. A killed process may have left unflushed changes, and
  * the next process finds these changes done and counts them as applied.
  *
- * On FUSE, a syncfs is not enough, and a note is a path: see local_fuse.c.
+ * On FUSE and SMB, a syncfs is not enough, and a note is a path: see local_fuse.c.
  */
 #include "backends/local/local_internal.h"
 
@@ -320,7 +320,7 @@ local_sync_file(struct backend *self, struct fiber *fiber, const char *path, str
 {
     const uint64_t root_changes = self->root_changes;
     const bool is_crowded = self->syncing_files >= SYNCS_MAX && disk_is_native(self->root);
-    bool has_all = !self->has_attribute_files && !is_crowded;
+    bool has_all = !self->has_attribute_files && !self->syncs_only_writers && !is_crowded;
     struct open_file *files = NULL;
     enum outcome outcome;
     size_t depth = 0;

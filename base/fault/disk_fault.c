@@ -250,10 +250,10 @@ fault_may_hold(int fd)
     return below->may_hold && below->may_hold(fd);
 }
 
-static bool
-fault_is_fuse(int fd)
+static unsigned long
+fault_type(int fd)
 {
-    return below->is_fuse && below->is_fuse(fd);
+    return below->type ? below->type(fd) : 0;
 }
 
 static int
@@ -349,7 +349,7 @@ static const struct disk disk_fault = {
     .clone_range = fault_clone_range,
     .has_unnamed = fault_has_unnamed,
     .may_hold = fault_may_hold,
-    .is_fuse = fault_is_fuse,
+    .type = fault_type,
     .unlinkat = fault_unlinkat,
     .chmod = fault_chmod,
     .utimens = fault_utimens,

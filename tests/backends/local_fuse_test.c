@@ -1,4 +1,4 @@
-/* Flushes on FUSE. An ordinary directory plays the mount, and we record which paths are synced. */
+/* Flushes on FUSE and SMB. A directory plays the mount, and we record which paths are synced. */
 #include "base/disk.h"
 #include "base/system/thread.h"
 #include "tests/backends/support/folder.h"
@@ -19,10 +19,13 @@ static struct mutex mutex = { PTHREAD_MUTEX_INITIALIZER };
 static struct bytes synced; /* a line for each path */
 static int sync_error;
 
-static bool
-is_fuse(int fd)
+static const unsigned long fuse = 0x65735546, cifs = 0xff534d42, smb2 = 0xfe534d42;
+static unsigned long type;
+
+static unsigned long
+type_of(int fd)
 {
-    return fd >= 0;
+    return fd >= 0 ? type : 0;
 }
 
 static int
@@ -31,6 +34,8 @@ record_sync(int fd)
     char link[32], path[PATH_MAX];
     ssize_t length;
 
+    if (type != fuse && (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY)
+        return 0;
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     length = readlink(link, path, sizeof path - 1);
     check(length > 0);
@@ -52,11 +57,12 @@ ignore_syncfs(int fd)
 static int
 open_strictly(int dir, const char *path, int flags, mode_t mode)
 {
+    const mode_t needed = (flags & O_ACCMODE) == O_WRONLY ? S_IRUSR | S_IWUSR : S_IRUSR;
     struct stat found;
 
     errno = strchr(path, ':') ? EINVAL : EACCES;
     if (errno == EINVAL ||
-        (!(flags & O_PATH) && fstatat(dir, path, &found, 0) == 0 && !(found.st_mode & S_IRUSR)))
+        (!(flags & O_PATH) && fstatat(dir, path, &found, 0) == 0 && (~found.st_mode & needed)))
         return -1;
     return disk_real.openat(dir, path, flags, mode);
 }
@@ -73,10 +79,11 @@ static void
 add_pool(struct backend_args *args)
 {
     args->pool = pool;
+    args->never_tears |= type != fuse;
 }
 
 static void
-begin(void)
+begin_on(unsigned long file_system)
 {
     static const struct subject subject = { .kind = "local",
         .place_new = folder_new_quick,
@@ -84,7 +91,9 @@ begin(void)
         .complete = add_pool };
 
     mount = disk_real;
-    mount.is_fuse = is_fuse;
+    type = file_system;
+    mount.type = type_of;
+    mount.has_unnamed = type == fuse ? mount.has_unnamed : nullptr;
     mount.sync = record_sync;
     mount.syncfs = ignore_syncfs;
     mount.openat = open_strictly;
@@ -95,6 +104,12 @@ begin(void)
     scene_begin(&scene, &subject);
     check(flush(&scene) == DONE);
     bytes_free(&synced);
+}
+
+static void
+begin(void)
+{
+    begin_on(fuse);
 }
 
 static void
@@ -243,7 +258,51 @@ a_failed_sync_fails_every_later_flush_but_a_bad_name_does_not(void)
     end();
 }
 
+static void
+a_flush_on_smb_syncs_through_descriptors_that_may_write(void)
+{
+    const unsigned long types[] = { cifs, smb2 };
+
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        begin_on(types[i]);
+        check(put(&scene, "/d/f", "x") == DONE && put(&scene, "/g", "x") == DONE);
+        check(change(&scene, (struct change){ CHMOD, "/g", .mode = 0555 }) == DONE);
+        check(flush(&scene) == DONE && was_synced("/d/f\n") && was_synced("/g\n"));
+        bytes_free(&synced);
+        check(put(&scene, "/new", "x") == DONE && move(&scene, "/new", "/d/f") == DONE);
+        check(was_synced("/new\n")); /* before it replaces a file */
+        check(drop_tree(&scene, "/d") == DONE && flush(&scene) == DONE);
+        check(was_synced(BACKEND_TEMPORARY));
+        check(put_empty((struct change){ PUT, "/e/read-only", .mode = 0444 }) == DONE);
+        check(was_synced("/e/" BACKEND_TEMPORARY));
+        end();
+    }
+}
+
+static ssize_t
+lack_xattr(int fd, const char *name, void *into, size_t capacity)
+{
+    (void) fd, (void) name, (void) into, (void) capacity;
+    errno = ENODATA;
+    return -1;
+}
+
+static void
+a_durable_file_on_smb_needs_no_flush(void)
+{
+    begin_on(smb2);
+    scene.kind->close(&scene.backend);
+    mount.getxattr = lack_xattr; /* without extended attributes, any place flushes */
+    scene.backend = scene_open(&scene, false);
+    check(put_empty((struct change){ PUT, "/f", .mode = 0644, .is_durable = true }) == DONE);
+    check(was_synced("/f\n"));
+    end();
+}
+
 static const struct test tests[] = {
+    { "a flush on SMB syncs through descriptors that may write",
+        a_flush_on_smb_syncs_through_descriptors_that_may_write },
+    { "a durable file on SMB needs no flush", a_durable_file_on_smb_needs_no_flush },
     { "a flush syncs each changed file and directory",
         a_flush_syncs_each_changed_file_and_directory },
     { "a flush after a removal syncs a new file", a_flush_after_a_removal_syncs_a_new_file },
