@@ -213,6 +213,7 @@ struct entry {
     uint64_t holes; /* bytes of a file on a disk that take no space */
     uint64_t mtime_ns;
     uint64_t version; /* changes with a file's content; stays with a directory, also in a RENAME */
+    uint64_t stored_position; /* only from the catalog, as in its row; 0: unknown */
 
     /* Limits of the place. */
     bool is_dated_late; /* in a listing: mtime_ns is the upload time; a lookup has the real time */

@@ -309,12 +309,13 @@ struct knarr_entry {
     uint64_t mtime_ns;
 
     /* The details: only from knarr_describe, knarr_describe_copy and knarr_list_names. */
-    const char *name;       /* the last part of the path, without escapes */
-    uint64_t version;       /* new after each write, unless the client repeats size and time */
-    const char *attributes; /* see KNARR_ATTRIBUTES_BYTES */
-    char hash[65];          /* as in knarr_result */
-    uint64_t since_ns;      /* only from knarr_describe: unchanged since then; 0: not known */
-    bool is_placeholder;    /* only its watched folder and the backups have the content */
+    const char *name;         /* the last part of the path, without escapes */
+    uint64_t version;         /* new after each write, unless the client repeats size and time */
+    const char *attributes;   /* see KNARR_ATTRIBUTES_BYTES */
+    char hash[65];            /* as in knarr_result */
+    uint64_t since_ns;        /* only from knarr_describe: unchanged since then; 0: not known */
+    bool is_placeholder;      /* only its watched folder and the backups have the content */
+    uint64_t stored_position; /* higher for a path that was stored later; 0: not known */
 };
 
 /* Receives an entry, and may make other calls on the connection. */

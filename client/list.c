@@ -59,6 +59,7 @@ on_entry(void *context, const struct message *message, struct texts *texts)
         .attributes = add_detail(texts, message->entry.attributes),
         .since_ns = message->entry.since_ns,
         .is_placeholder = message->entry.is_placeholder,
+        .stored_position = message->entry.stored_position,
     };
     take_hash(entry.hash, message->entry.hash);
     is_wanted = finder->found(finder->context, &entry);

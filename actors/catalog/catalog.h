@@ -71,6 +71,11 @@ struct catalog_row {
     bool is_uncertain; /* a change has failed, and may or may not have reached the primary */
     /* If the primary is a bucket. Only catalog_row_note_etag() sets it. */
     struct checked_object object;
+    /*
+     * The position that the row got from the change that stored it; set by the catalog. It stays if
+     * the row is put again with the same `seq` and `changed_ns`.
+     */
+    uint64_t stored_position;
 };
 
 /* A path that a backup could not apply. The strings are valid until the next such row is read. */
@@ -244,6 +249,8 @@ void catalog_reach(struct catalog *, uint64_t position); /* raises the head and 
 
 /* Record that the row's object has this ETag, and is right now. Each catalog_row_put() forgets that. */
 void catalog_row_note_etag(struct catalog *, const char *path, uint64_t etag);
+/* Record that the row's change has kept an earlier `stored_position`. Does nothing for 0. */
+void catalog_row_note_stored(struct catalog *, const char *path, uint64_t stored_position);
 /* Record that the primary has no placeholder any more. The rows keep their positions. */
 void catalog_forget_placeholders(struct catalog *);
 /* Give the row a predecessor that this catalog has not seen, unless it knows a later one. */

@@ -30,9 +30,10 @@ static_assert(MKDIR == 1 && REMOVE == 2, "the kinds of a directory and of a tomb
 #define IS_INCOMPLETE "(is_uncertain OR (hash IS NULL AND kind <> 1 AND kind <> 2))"
 #define MAY_EXIST "(kind <> 2 OR is_uncertain)"
 #define MAY_BE_SHOWN "((kind <> 2 AND position > ?7) OR is_uncertain)"
+#define STORED "ifnull(stored_position, position)"
 #define SHOWN                                                                             \
     "SELECT path, kind, position, size, mtime_ns, changed_ns, mode, is_uncertain, hash, " \
-    "attributes, is_placeholder"
+    "attributes, is_placeholder, " STORED
 /* The index of the positions has all of this but the flag, which only a large file can have. */
 #define BRIEF                                                                       \
     "SELECT path, position, seq, kind, size, mtime_ns, CASE WHEN size > 65536 THEN" \
@@ -82,7 +83,11 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(BACKUP_ALL, "SELECT id, name, place_id, retired FROM backup ORDER BY id")            \
     STATEMENT(FILE_PUT,                                                                            \
         "INSERT OR REPLACE INTO file VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12,"   \
-        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1), NULL, NULL, ?13)")  \
+        " (SELECT iif(seq = ?2, previous_seq, seq) FROM file WHERE path = ?1), NULL, NULL, ?13,"   \
+        " (SELECT nullif(min(" STORED ", ?11), ?11) FROM file"                                     \
+        " WHERE path = ?1 AND seq = ?2 AND changed_ns = ?3 AND kind = ?4))")                       \
+    STATEMENT(FILE_NOTE_STORED,                                                                    \
+        "UPDATE file SET stored_position = ?2 WHERE path = ?1 AND position > ?2")                  \
     STATEMENT(FILE_NOTE_ETAG, "UPDATE file SET etag = ?2, checked_s = ?3 WHERE path = ?1")         \
     STATEMENT(FILE_FORGET_PLACEHOLDERS, "UPDATE file SET is_placeholder = 0 WHERE is_placeholder") \
     STATEMENT(FILE_NOTE_PREVIOUS,                                                                  \
@@ -114,8 +119,8 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
         "INSERT OR REPLACE INTO file SELECT " MOVED_PATH ", ?3, ?4, kind, size, mtime_ns, mode,"   \
         " is_uncertain, hash, attributes, step(1), 0,"                                             \
         " (SELECT iif(seq = ?3, previous_seq, seq) FROM file AS target"                            \
-        " WHERE target.path = " MOVED_PATH "), NULL, NULL, is_placeholder FROM file" IN_BATCH      \
-        " AND " MAY_BE_SHOWN)                                                                      \
+        " WHERE target.path = " MOVED_PATH                                                         \
+        "), NULL, NULL, is_placeholder, NULL FROM file" IN_BATCH " AND " MAY_BE_SHOWN)             \
     STATEMENT(BATCH_REMOVE,                                                                        \
         "UPDATE file SET seq = ?3, changed_ns = ?4, " IS_TOMBSTONE ", size = 0, mtime_ns = 0,"     \
         " mode = 0, is_uncertain = 0, hash = NULL, attributes = NULL, is_append = 0,"              \
@@ -124,7 +129,7 @@ static_assert(PLACEHOLDER_ABOVE_BYTES == 65536, "as in BRIEF");
     STATEMENT(BATCH_UNCERTAIN, "UPDATE file SET is_uncertain = 1" IN_BATCH)                        \
     STATEMENT(BATCH_UNCERTAIN_MOVED,                                                               \
         "INSERT INTO file SELECT " MOVED_PATH ", 0, 0, 2, 0, 0, 0, 1, NULL, NULL, step(1), 0, 0,"  \
-        " NULL, NULL, 0 FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")         \
+        " NULL, NULL, 0, NULL FROM file" IN_BATCH " ON CONFLICT DO UPDATE SET is_uncertain = 1")   \
     STATEMENT(BATCH_REKEY,                                                                         \
         "UPDATE file SET hash = rekey(hash), attributes = rekey(attributes)" IN_BATCH)             \
     STATEMENT(SECRETS_REKEY, "UPDATE bytes SET value = rekey(value) WHERE name GLOB 'secret:*'")   \

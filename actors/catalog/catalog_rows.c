@@ -199,7 +199,10 @@ read_row(struct catalog *self, sqlite3_stmt *statement, const char *path, struct
         .is_first = sqlite3_column_type(statement, 12) == SQLITE_NULL,
         .object = { catalog_column_number(statement, 13), catalog_column_number(statement, 14) },
         .is_placeholder = catalog_column_number(statement, 15),
+        .stored_position = catalog_column_number(statement, 16),
     };
+    if (row->stored_position == 0)
+        row->stored_position = row->position;
     content_hash_from(row->hash, attributes_view(&hash));
 }
 
@@ -242,6 +245,18 @@ catalog_row_note_etag(struct catalog *self, const char *path, uint64_t etag)
     catalog_bind_path(statement, 1, path);
     catalog_bind_number(statement, 2, etag);
     catalog_bind_number(statement, 3, clock_wall_ns() / 1000000000);
+    catalog_run_or_break(self, statement);
+}
+
+void
+catalog_row_note_stored(struct catalog *self, const char *path, uint64_t stored_position)
+{
+    if (stored_position == 0)
+        return;
+    sqlite3_stmt *statement = catalog_begin(self, FILE_NOTE_STORED);
+
+    catalog_bind_path(statement, 1, path);
+    catalog_bind_number(statement, 2, stored_position);
     catalog_run_or_break(self, statement);
 }
 

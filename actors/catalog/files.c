@@ -37,6 +37,7 @@ enum {
     HASH,
     ATTRIBUTES,
     IS_PLACEHOLDER,
+    STORED_POSITION,
     CONTENT_ID,
     ETAG,
     CHECKED
@@ -196,6 +197,8 @@ read_entry(const struct catalog *self, sqlite3_stmt *row, struct entry *entry)
         .mode = (uint32_t) catalog_column_number(row, PERMISSIONS),
         .size = kind == MKDIR ? 0 : catalog_column_number(row, SIZE),
         .mtime_ns = catalog_column_number(row, MTIME) };
+    if (!catalog_column_number(row, UNCERTAIN))
+        entry->stored_position = catalog_column_number(row, STORED_POSITION);
     if (entry->is_directory && entry->mtime_ns == 0)
         entry->mtime_ns = catalog_column_number(row, CHANGED);
     return true;

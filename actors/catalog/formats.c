@@ -69,8 +69,11 @@ static constexpr char retained_table[] =
     "CREATE INDEX retained_content ON retained (content);"
     "CREATE INDEX retained_change ON retained (lost_seq);";
 
+/* Format 5 adds `stored_position` of catalog.h, which is NULL while it equals `position`. */
+static constexpr char stored_column[] = "ALTER TABLE file ADD COLUMN stored_position INTEGER;";
+
 static const char *const catalog_migrations[] = { first_catalog, placeholder_column, loss_table,
-    retained_table };
+    retained_table, stored_column };
 
 const struct formats catalog_formats = { catalog_migrations,
     sizeof catalog_migrations / sizeof *catalog_migrations };

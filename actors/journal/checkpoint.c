@@ -9,6 +9,7 @@
 #include "actors/journal/primary/primary.h"
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
+#include "actors/journal/rows/ages.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/scans/scans.h"
 #include "base/clock.h"
@@ -73,6 +74,7 @@ note_clean_stop(struct journal *self)
 
     assert(!self->ops); /* the catalog commits without a flush */
     feeds_save(self);
+    ages_save(self);
     folder_alarms_save(self, true);
     folders_note_stop(self);
     if (catalog_set_number(self->catalog, STOPPED, self->epoch, &report) != DONE ||
@@ -121,6 +123,7 @@ complete(struct journal *self, struct report *report)
     assert(self->replay || self->pending_seq <= journal_done_seq(self)); /* all applied */
     extras_give_up_missing(self);
     feeds_save(self);
+    ages_save(self);
     folder_alarms_save(self, false);
     node_save(self);
     holders_save(self);

@@ -22,6 +22,7 @@
 #include "actors/journal/redirect/redirect.h"
 #include "actors/journal/reload.h"
 #include "actors/journal/replay/replay.h"
+#include "actors/journal/rows/ages.h"
 #include "actors/journal/rows/findings.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/journal/scans/scans.h"
@@ -44,6 +45,7 @@ own_work(struct journal *self)
 
     due = earlier(due, space_work(self));
     due = earlier(due, stagings_work(self));
+    due = earlier(due, ages_work(self));
     due = earlier(due, retained_work(self));
     due = earlier(due, config_apply_work(self));
     due = earlier(due, inspection_work(self));
@@ -165,6 +167,7 @@ journal_close(void *arg)
     feeds_close(self);
     inspection_close(self);
     findings_close(self);
+    ages_close(self);
     bytes_free(&self->privacy_marks);
     if (self->wal && !self->is_broken)
         wal_commit(self->wal, &report);
@@ -189,6 +192,7 @@ journal_open(void *arg, struct host *host, const void *args, struct report *repo
     memcpy(self->backups, a->backups, sizeof self->backups);
     if (primary_open(self, report) != DONE)
         return REFUSED;
+    ages_open(self);
     findings_open(self);
     inspection_open(self);
     feeds_open(self);
@@ -234,6 +238,7 @@ static const struct handler handlers[] = {
     { PRUNE_VERSIONS, on_prune_history },
     { WORKER_CONNECTED, on_worker_connected },
     { CONFIG_APPLY, on_config_apply_request },
+    { AGED, on_aged_request },
     { STATUS_REQUEST, on_status_request },
     { ASSESS, on_assess },
     { ETCD_STATE, on_etcd_state },

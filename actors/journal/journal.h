@@ -5,7 +5,7 @@
  * journal - the actor that makes changes durable, and keeps the catalog.
  *
  *     receives  COMMIT AWAIT RETRY_PATHS              from the router
- *               STATUS_REQUEST ROUTE RECALL           from the router
+ *               STATUS_REQUEST ROUTE RECALL AGED      from the router
  *               PRUNE_FILES RESCUED SET_ASIDE
  *               LIST_PAST CHANGES PROGRAM_REFUSED     from the router
  *               STAGE DATA UNSTAGE PRUNE_VERSIONS     from the router
@@ -57,7 +57,7 @@
  *     redirect/      moves content to backups and back
  *     feed/          offers rows to backups; their cursors; waiting clients
  *     primary/       runs steps on the primary's files
- *     rows/          the row of each path, and the findings
+ *     rows/          the row of each path, its age, and the findings
  *     alarm/         notices that a watched folder has lost many files
  *     core/          the shared context; a change and its record; the decisions about data
  *

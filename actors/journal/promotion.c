@@ -369,6 +369,7 @@ journal_note_promoted(struct catalog *catalog, const char *place_id, struct repo
     struct catalog_backup row = row_of_place(catalog, place_id);
 
     clear_findings(catalog, 0);
+    journal_forget_ages(catalog);
     catalog_forget_placeholders(catalog);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
     journal_note_refusals(catalog, false);

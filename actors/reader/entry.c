@@ -18,6 +18,7 @@ entry_add_details(struct message *message, const char *path, const struct entry 
 {
     message->entry.name = path_name(view_of(path));
     message->entry.version = read_version(entry->size, entry->mtime_ns);
+    message->entry.stored_position = entry->stored_position;
     if (attributes)
         message->entry.attributes = attributes_if_valid(attributes);
 }

@@ -345,6 +345,17 @@ on_config_apply(void *arg, struct envelope *envelope)
 }
 
 void
+on_aged(void *arg, struct envelope *envelope)
+{
+    const struct message_aged *m = &envelope_message(envelope)->aged;
+    struct request *r = request_new(arg, envelope, m->id);
+
+    if (r)
+        send_journal(r->router, &(struct message){ .tag = AGED, .aged = { r->number, m->days } },
+            nullptr);
+}
+
+void
 on_wait_sync(void *arg, struct envelope *envelope)
 {
     const struct message_wait_sync *m = &envelope_message(envelope)->wait_sync;

@@ -189,6 +189,7 @@ on_write(void *arg, struct envelope *envelope)
     r->change.holes = m->holes;
     r->change.is_served = m->is_served && r->session->is_watcher && m->how == REPLACE;
     r->change.repeats = m->repeats;
+    r->change.keeps_age = m->keeps_age && m->how == HOW_ATTRIBUTES;
     r->change.offset = m->offset;
     r->change.size = m->size;
     r->change.mode = (uint32_t) m->mode;
@@ -273,6 +274,7 @@ on_delete(void *arg, struct envelope *envelope)
     if (!set_ack_options(r, m->acks, m->wait, m->timeout_ms))
         return;
     r->change.recursive = m->recursive;
+    r->conditions.stored_by = m->stored_by;
     request_expect_version(r, m->version);
     change_lock(r);
 }
@@ -344,5 +346,6 @@ on_mode(void *arg, struct envelope *envelope)
         return;
     r->change.mode = (uint32_t) m->mode;
     r->change.mtime_ns = m->mtime_ns;
+    r->change.bucket_id = m->bucket_id;
     change_lock(r);
 }

@@ -110,6 +110,7 @@ change_commit(struct request *r, enum change_kind kind)
             .only_if_empty = r->tag == DELETE_EMPTY,
             .content_id = content_id_of(r, kind),
             .sets_attributes = r->commit.sets_attributes,
+            .stored_position = r->change.keeps_age ? r->locked.old.stored_position : 0,
             .lacks_base = needs_base && r->locked.old.version == 0,
             .creates = r->change.how == CREATE,
             .is_verified = r->recall.is_base_verified,

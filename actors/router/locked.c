@@ -509,6 +509,7 @@ static void
 move_file(struct request *r, const struct entry *from)
 {
     r->change.mode = from->mode;
+    r->change.keeps_age = object_is_other_path(view_of(r->path), view_of(r->to));
     if (r->step.file.content_id) {
         change_commit(r, RENAME);
     } else if (verify_promoted_first(r) || fail_if_emptied(r, from)) {
@@ -558,6 +559,7 @@ granted_mode(struct request *r)
     enum outcome outcome = lookup_keeping_metadata(r, &old, &report);
 
     r->locked.old = old;
+    request_add_bucket_id(r);
     if (outcome != DONE)
         request_failed(r, outcome, &report);
     else if (!verify_promoted_first(r)) /* the scan passes over a file that changes */

@@ -25,8 +25,9 @@ struct change_args {
     uint64_t mtime_ns;                 /* 0: the client gave none */
     uint64_t acks, timeout_ms;
     bool waits, recursive;
-    bool is_served, repeats; /* as in WRITE */
-    char *from;              /* of an ASSEMBLE, whose PARTs are in the request's body */
+    bool is_served, repeats, keeps_age; /* as in WRITE */
+    uint64_t bucket_id;                 /* as in MODE */
+    char *from;                         /* of an ASSEMBLE, whose PARTs are in the request's body */
 
     /* The one exception: if the client gave no mode, locked.c fills it in from the file. */
     uint32_t mode;
@@ -36,6 +37,7 @@ struct change_args {
 /* conditions.c: the version that a change expects, and the attributes that it sets. */
 struct conditions {
     uint64_t version;              /* or 0 */
+    uint64_t stored_by;            /* as in DELETE */
     struct attributes *attributes; /* of the file after the change; or NULL */
     bool sets_metadata;            /* the client decides about the metadata lines */
     bool needs_readable_file;      /* to store ordinary attributes */

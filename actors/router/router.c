@@ -410,6 +410,7 @@ static const struct handler handlers[] = {
     { VERIFY, on_verify },
     { WAIT_SYNC, on_wait_sync },
     { CONFIG_APPLY, on_config_apply },
+    { AGED, on_aged },
     { RELOAD, on_reload },
     { DRILL, on_drill_request },
     { PROMOTE, on_promote_request },

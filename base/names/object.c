@@ -1,6 +1,7 @@
 #include "base/names/object.h"
 
 #include "base/attributes.h"
+#include "base/cleanup.h"
 #include "base/content_hash.h"
 #include "base/memory.h"
 #include "base/names/path.h"
@@ -185,4 +186,28 @@ object_stamp(uint64_t size, uint64_t mtime_ns, struct view attributes)
     const struct view shown = attributes_ordinary(attributes);
 
     return XXH3_64bits_withSeed(shown.at, shown.length, read_version(size, mtime_ns)) >> 5 | 1;
+}
+
+bool
+object_is_other_path(struct view path, struct view other)
+{
+    if (!path_is_in_buckets(path))
+        return false;
+    AUTO_FREE char *twin = object_other_path(path);
+
+    return view_is(other, twin);
+}
+
+bool
+path_is_bucket(struct view path)
+{
+    return path_is_in_buckets(path) && path_is_in_buckets(path_parent(path)) &&
+        !path_is_in_buckets(path_parent(path_parent(path)));
+}
+
+bool
+bucket_has_id(struct view attributes)
+{
+    return view_begins(attributes, BUCKET_ID_LINE ": ") && attributes.length >= BUCKET_ID_BYTES &&
+        attributes.at[BUCKET_ID_BYTES - 1] == '\n';
 }

@@ -48,11 +48,25 @@ bool object_add_key(struct bytes *, struct view path);
 /* Return the other path that the same object can have, on the heap: "%=a" for "a", and back. */
 char *object_other_path(struct view path);
 
+/* True if both are paths of the same object. */
+bool object_is_other_path(struct view path, struct view other);
+
 /* True if the name begins with '%' and belongs to a key. */
 bool object_is_escaped(struct view name);
 
 /* True for the directory /{account}/buckets and for all paths below. */
 bool path_is_in_buckets(struct view path);
+
+/* True for /{account}/buckets/{bucket}. */
+bool path_is_bucket(struct view path);
+
+/*
+ * The metadata line (base/attributes.h) that tells a bucket's directory from earlier and later ones
+ * with the same name. A MODE makes it the directory's first line, which the directory loses when it is renamed.
+ */
+#define BUCKET_ID_LINE "knarr.bucket"
+enum { BUCKET_ID_BYTES = sizeof BUCKET_ID_LINE ": 0123456789abcdef\n" - 1 }; /* of the whole line */
+bool bucket_has_id(struct view attributes);
 
 /* True for the directory /{account}/buckets/.uploads and for all paths below. */
 bool path_is_in_uploads(struct view path);

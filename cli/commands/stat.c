@@ -2,6 +2,7 @@
 
 #include "base/attributes.h"
 #include "base/memory.h"
+#include "base/names/object.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
@@ -67,7 +68,8 @@ print_stat(void *context, const struct knarr_entry *entry)
 {
     const struct usual_owners *usual = context;
     const bool is_in_folder = usual->are_known ||
-        (entry->attributes && attributes_have_metadata(view_of(entry->attributes)));
+        (entry->attributes && attributes_have_metadata(view_of(entry->attributes)) &&
+            !bucket_has_id(view_of(entry->attributes)));
     struct metadata metadata = metadata_parse(entry, usual);
     struct json json = { stdout, false };
 

@@ -251,6 +251,7 @@ op_new(const struct mirror *self)
         .size = row->size,
         .mode = (uint32_t) row->mode,
         .mtime_ns = row->mtime_ns,
+        .stored_position = self->offer.stored_position,
         .leader_row = { true, row->excluded ? 0 : row->position, row->excluded ? 0 : row->seq,
             row->changed_ns, kind, .is_awaited = self->offer.awaited } };
     body_init(&op->body);

@@ -1,8 +1,8 @@
 /*
  * shared - the state that the next leader needs, apart from rows and files.
  *
- * The leader sends its table of backups, their numbers and the keys of the workers in a SHARED: at
- * the start of a session, with each checkpoint, and after a change of keys or settings. The standby
+ * The leader sends its table of backups, their numbers, the ages of the rows and the keys of the
+ * workers in a SHARED: at the start of a session, with each checkpoint, and after a change of keys or settings. The standby
  * replaces its own copy.
  */
 
@@ -13,6 +13,7 @@
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/feed/leader.h"
 #include "actors/journal/feed/polls.h"
+#include "actors/journal/rows/ages.h"
 #include "actors/journal/rows/folder_owners.h"
 #include "actors/journal/rows/rows.h"
 #include "base/memory.h"
@@ -24,7 +25,7 @@
 /* The numbers whose names begin so describe the backups and the rows, not one node. */
 static const char *const shared_names[] = { CLUSTER_ID, LINEAGE, TERM, PROMOTION, "place/",
     "limit/", "accepted/", "seen/", "unplaced/", "recoveries", "lost", "forgotten", "config_apply",
-    "folder:", PLAIN_UNTIL, NODE_SETTINGS, POLL_NUMBERS, NULL };
+    "folder:", PLAIN_UNTIL, NODE_SETTINGS, POLL_NUMBERS, USE_CLOCK, NULL };
 
 struct sharing_numbers {
     struct catalog *catalog;
@@ -90,6 +91,7 @@ shared_send(struct journal *self, unsigned b)
     catalog_tombstones(self->catalog, "/", stop_before, &m.passed);
     visit_numbers(self->catalog, &facts);
     catalog_backups(self->catalog, pack_backup, &facts);
+    ages_pack_saved(self, &facts);
     bytes_add(&facts, bytes_view(&self->node->keys.set));
     body_take(&body, &facts);
     feed_post(self, b, (struct message){ .tag = SHARED, .shared = m }, &body);
@@ -147,6 +149,7 @@ shared_take(struct journal *self, const struct message_shared *m, struct view fa
 
     self->node->left = m->left;
     visit_numbers(self->catalog, NULL);
+    ages_take_from_leader(self, facts);
     while (message_next(&facts, &message)) {
         if (message.tag == SHARED_NUMBER)
             take_shared_number(self->catalog, &message.shared_number);

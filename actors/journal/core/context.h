@@ -70,6 +70,7 @@ struct journal {
 
     /* The private state of the parts, from the bottom up. */
     struct alarm *alarms;
+    struct ages *ages;
     struct findings *findings;
     struct inspection *inspection;
     struct primary *primary;

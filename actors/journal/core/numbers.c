@@ -53,8 +53,15 @@ journal_note_folder_number(struct journal *self, const char *prefix, const char 
 }
 
 void
+journal_forget_ages(struct catalog *catalog)
+{
+    catalog_note_bytes(catalog, LADDER, view_of(""));
+}
+
+void
 journal_note_recovery(struct catalog *catalog)
 {
+    journal_forget_ages(catalog);
     catalog_note_number(catalog, RECOVERIES, catalog_number(catalog, RECOVERIES) + 1);
     catalog_note_number(catalog, LAST_RECOVERY, clock_wall_ns());
 }

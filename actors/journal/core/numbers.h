@@ -28,7 +28,9 @@
 #define OPENED_COPIES \
     "folder:opened" /* how often a private copy was shared, or got another owner */
 #define HAD_REDIRECTS \
-    "redirects/earlier" /* 1: other rules have been in force since the last `config apply` */
+    "redirects/earlier"  /* 1: other rules have been in force since the last `config apply` */
+#define USE_CLOCK "use/" /* begins the numbers of the time of use; see rows/ages.h */
+#define LADDER "ladder"  /* not a number, but packed RUNGs */
 
 /* In a cluster; see cluster/node.h, and the message NODE. */
 #define CLUSTER_ID "cluster"
@@ -50,6 +52,8 @@ void journal_note_folder_number(struct journal *, const char *prefix, const char
 enum scan { SCAN_NONE, SCAN_ADDS, SCAN_REPLACES };
 enum outcome journal_expect_scan(struct catalog *, enum scan, struct report *);
 
+/* Let the ages of all files begin anew with the next start. */
+void journal_forget_ages(struct catalog *);
 uint64_t journal_count_recoveries(struct catalog *);
 uint64_t journal_last_recovery_ns(struct catalog *); /* 0: none is known */
 /* Return true if a watched folder has a large loss that nobody has accepted. */

@@ -99,6 +99,7 @@ op_of_commit(const struct message_commit *m, struct body *take_body)
     op->timeout_ms = m->timeout_ms;
     op->content_id = m->content_id;
     op->sets_attributes = m->sets_attributes;
+    op->stored_position = m->stored_position;
     op->lacks_base = m->lacks_base;
     op->creates = m->creates;
     op->has_base = m->base.length > 0 || m->is_verified; /* a verification passes over an edit */
@@ -137,6 +138,7 @@ op_append_promise(struct journal *self, const struct op *op, struct report *repo
             .content_id = op->content_id,
             .attributes = op_attributes(op),
             .sets_attributes = op->sets_attributes,
+            .stored_position = op->stored_position,
             .is_from_leader = op->leader_row.is_from_leader,
             .position = op->leader_row.position,
             .row_seq = op->leader_row.seq,
@@ -182,6 +184,7 @@ op_of_promise(const struct journal *self, const struct message_promise *m, uint6
     catalog_decrypt(self->catalog, m->hash, &hash);
     content_hash_from(op->hash, attributes_view(&hash));
     op->sets_attributes = m->sets_attributes;
+    op->stored_position = m->stored_position;
     op->leader_row = (struct leader_row){ m->is_from_leader, m->position, m->row_seq, m->changed_ns,
         (enum change_kind) m->row_kind, .is_awaited = m->awaited };
     bytes_add(&op->leader_row.redirect, m->redirect);

@@ -42,6 +42,7 @@ struct op {
     bool is_directory, only_if_empty; /* as in COMMIT */
     uint64_t directory_version; /* lets a replay recognise the directory of a RENAME; 0: not read */
     uint64_t content_id;        /* as in COMMIT */
+    uint64_t stored_position;   /* as in COMMIT */
     uint32_t mode;
     uint8_t hash[CONTENT_HASH_BYTES]; /* zeros: unknown */
     bool waits;                       /* for all targets, as in COMMIT */

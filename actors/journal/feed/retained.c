@@ -3,6 +3,7 @@
 #include "actors/journal/alarm/alarm.h"
 #include "actors/journal/feed/feed.h"
 #include "actors/journal/notes.h"
+#include "actors/journal/rows/ages.h"
 #include "actors/journal/rows/rows.h"
 #include "actors/manifest/thinning.h"
 #include "backends/encrypted/encrypted.h"
@@ -23,9 +24,8 @@ constexpr uint64_t FREEING_MS =
     40000; /* btrfs frees the blocks of a file only at its next commit */
 
 static constexpr char HAD_TAKER[] = "retained/had_taker"; /* 1: a backup took all changes */
-/* The time by which versions expire, and the wall clock when it last advanced. */
-static constexpr char USE_NS[] = "retained/use_ns";
-static constexpr char CLOCK_NS[] = "retained/clock_ns";
+/* The wall clock minus the time of use, when the first of the retained versions was lost. */
+static constexpr char OFFSET_NS[] = "retained/offset_ns";
 
 void
 retained_open(struct journal *self)
@@ -142,10 +142,8 @@ retained_drop(struct journal *self, const struct catalog_row *row)
 static void
 put_row(struct journal *self, const struct op *op, const struct catalog_row *row)
 {
-    if (retained_is_empty(self)) {
-        catalog_note_number(self->catalog, USE_NS, op_changed_ns(op));
-        catalog_note_number(self->catalog, CLOCK_NS, op_changed_ns(op));
-    }
+    if (retained_is_empty(self))
+        catalog_note_number(self->catalog, OFFSET_NS, op_changed_ns(op) - ages_use_ns(self));
     delete_row(self, row); /* left by a change that the primary has refused */
     catalog_retained_put(self->catalog,
         &(struct catalog_retained){ .row = *row,
@@ -610,20 +608,17 @@ drop_if_expired(void *context, const struct catalog_retained *version)
 }
 
 /*
- * Like a backup's time of use, this clock counts a jump or a long pause as less than two days. It starts
- * anew from the wall clock whenever nothing is retained.
+ * Return the time by which versions expire: the time of use, set to the wall clock whenever nothing is
+ * retained.
  *
  * Test: a_version_goes_after_30_days_and_not_when_the_clock_jumps, in retained_story.py.
  */
 static uint64_t
-advance_use_ns(struct journal *self)
+expiry_clock_ns(struct journal *self)
 {
     const uint64_t now_ns = clock_wall_ns();
-    const uint64_t use_ns = catalog_number(self->catalog, USE_NS) +
-        thinning_use_between(catalog_number(self->catalog, CLOCK_NS), now_ns);
+    const uint64_t use_ns = ages_use_ns(self) + catalog_number(self->catalog, OFFSET_NS);
 
-    catalog_note_number(self->catalog, USE_NS, use_ns);
-    catalog_note_number(self->catalog, CLOCK_NS, now_ns);
     return MIN(use_ns, now_ns);
 }
 
@@ -636,7 +631,7 @@ review_all(struct journal *self)
     if (hour != retained->expiry_hour && !retained_is_empty(self)) {
         struct review review = { .journal = self,
             .alarms = folder_alarms_pack(self),
-            .now_ns = advance_use_ns(self) };
+            .now_ns = expiry_clock_ns(self) };
 
         catalog_retained_after(self->catalog, 0, drop_if_expired, &review);
         bytes_free(&review.alarms);

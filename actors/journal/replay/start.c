@@ -30,6 +30,7 @@
 enum outcome
 journal_expect_recovered(struct catalog *catalog, uint64_t passed_seq, struct report *report)
 {
+    journal_forget_ages(catalog);
     catalog_note_number(catalog, RECOVERED, passed_seq);
     catalog_note_number(catalog, PRIMARY_SEQ, 0);
     journal_outdate_maps(catalog);

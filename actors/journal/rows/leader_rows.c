@@ -53,6 +53,7 @@ rows_note_from_leader(struct journal *self, const struct op *op)
     if (leader_row->is_awaited && (op->kind == RENAME || op->kind == REMOVE_TREE))
         note_tree(self->catalog, op, &row);
     catalog_row_put(self->catalog, &row);
+    catalog_row_note_stored(self->catalog, op->to ? op->to : op->path, op->stored_position);
     if (leader_row->kind == PUT && op->kind == REMOVE_TREE)
         finding_note(self, 0, op->path, FINDING_MISSING, op->size);
 }

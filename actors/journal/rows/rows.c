@@ -25,6 +25,7 @@
 #include "actors/journal/rows/unverified.h"
 #include "actors/policy/rules.h"
 #include "base/clock.h"
+#include "base/names/object.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -170,6 +171,8 @@ changed_row(struct journal *self, const struct op *op, struct attributes *attrib
         row.mode = op->mode;
         row.attributes = attributes_view(attributes);
     }
+    if (op->kind == RENAME && bucket_has_id(row.attributes))
+        row.attributes = view_after(row.attributes, BUCKET_ID_BYTES);
     if (is_directory)
         row.mtime_ns = op->mtime_ns ? op->mtime_ns : clock_wall_ns();
     if (op->sets_attributes)
@@ -240,6 +243,7 @@ note_dated(struct journal *self, const struct op *op)
         row = changed_row(self, op, &attributes);
         row.path = op->to ? op->to : op->path;
         put_with_parents(self, op, row);
+        catalog_row_note_stored(self->catalog, row.path, op->stored_position);
     }
     if (op->kind == PUT && op->etag != 0)
         catalog_row_note_etag(self->catalog, op->path, op->etag);

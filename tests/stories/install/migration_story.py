@@ -138,7 +138,7 @@ def test_without_that_space_the_server_says_how_much_it_needs(site):
         for reserve in glob.glob(site.path("data/.knarr/reserve.*")):
             os.remove(reserve)
         disk.fill()
-        start_is_refused(site, "has no space for its migration to format 4, and is unchanged. Free 24 MiB")
+        start_is_refused(site, "has no space for its migration to format 5, and is unchanged. Free 24 MiB")
         assert format_of(site) == 1
         os.truncate(site.path("data/.filler"), os.path.getsize(site.path("data/.filler")) - 24 * MIB)
         assert_whole(site)
