@@ -131,10 +131,10 @@ gateway_start(struct gateway *self, const struct conf *conf, const struct client
     if (is_s3)
         s3_start(self);
     confine(self);
-    if (is_s3)
-        jobs_add(self->jobs, &self->s3->sweeper);
-    else
+    if (!is_s3)
         api_start(self, &identity);
+    else if (!of_region)
+        jobs_add(self->jobs, &self->s3->sweeper);
     for (size_t i = 0; i < HTTP_THREADS; i++) {
         self->loops[i] =
             loop_start(self, listener, (unsigned) self->connections_max / HTTP_THREADS);

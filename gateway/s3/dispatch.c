@@ -66,6 +66,8 @@ static const struct {
     { "x-amz-bucket-namespace", { "global" }, S3_NOT_IMPLEMENTED },
     { "x-amz-website-redirect-location", { NULL }, S3_NOT_IMPLEMENTED },
     { "x-amz-if-match-initiated-time", { NULL }, S3_NOT_IMPLEMENTED },
+    { "x-amz-transition-default-minimum-object-size",
+        { "all_storage_classes_128K", "varies_by_storage_class" }, S3_INVALID_ARGUMENT },
 };
 
 static bool

@@ -6,7 +6,8 @@
  *
  * Each part calls only the parts below it:
  *
- *     s3.c          the start, and the removal of expired uploads
+ *     s3.c          the start
+ *     expiry.c      removes expired objects and uploads, in the background
  *     protocol.c    address, signature and rights: the steps of an exchange
  *     public.c      admits clients without a key
  *     dispatch.c    finds the operation for a request

@@ -18,7 +18,8 @@ struct key_lock {
 struct s3_service {
     struct gateway *gateway;
     char **secrets;        /* for each access key in ov.conf; NULL: that key is not usable */
-    struct job sweeper;    /* removes expired multipart uploads */
+    struct job sweeper;    /* gateway/s3/expiry.h */
+    int new_rules;         /* an eventfd that wakes the sweeper */
     atomic_size_t helpers; /* extra jobs that work for DeleteObjects */
     _Atomic uint64_t directory_made_ms; /* see service_run() */
     pthread_mutex_t mutex;

@@ -5,6 +5,7 @@
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
+#include "client/ages.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/wire/text.h"
 
@@ -111,6 +112,7 @@ object_from_entry(struct object *self, const struct knarr_entry *entry)
     self->size = entry->is_directory ? 0 : entry->size;
     self->mtime_ns = entry->mtime_ns;
     self->version = entry->version;
+    self->stored_position = entry->stored_position;
     if (etag.length > 0 && etag.length < sizeof self->etag)
         *(char *) mempcpy(self->etag, etag.at, etag.length) = '\0';
     else if (entry->is_directory)
@@ -524,7 +526,7 @@ set_attribute(struct call *call, const struct object *old, const char *name, str
     if (!metadata_set(call, attributes, name, value))
         return false;
     options.version = old->version;
-    knarr_set_attributes(call->knarr, old->uri, attributes, &options, &result);
+    session_relabel(call->knarr, old->uri, attributes, &options, &result);
     return call_changed(call, &result);
 }
 
@@ -577,14 +579,15 @@ remove_parents(struct call *call, char *uri)
  * file, which must not come back.
  */
 static void
-remove_hidden(struct call *call, const char *key, const struct object *visible)
+remove_hidden(struct call *call, const struct removal *removal, const struct object *visible)
 {
     struct refusal impossible = {};
-    char *shadowed = object_uri(&call->bucket, view_of(key), true, &impossible);
+    char *shadowed = object_uri(&call->bucket, view_of(removal->key), true, &impossible);
     struct knarr_result result;
 
     if (shadowed && !call->bucket.is_mapped && strcmp(shadowed, visible->uri) != 0) {
-        knarr_remove(call->knarr, shadowed, false, &without_waiting, &result);
+        session_remove_stored_by(call->knarr, shadowed, removal->stored_position, &without_waiting,
+            &result);
         knarr_result_clear(&result);
     }
     free(shadowed);
@@ -596,6 +599,8 @@ meets_removal_conditions(struct call *call, const struct object *old, const stru
     uint64_t size;
     int64_t time_s;
 
+    if (removal->stored_position != 0 && removal->stored_position != old->stored_position)
+        return refuse_condition(call, "of the expiry");
     if (removal->etag && !etag_matches(removal->etag, old->etag))
         return refuse_condition(call, "If-Match");
     if (removal->size && (!text_to_number(removal->size, &size) || size != old->size))
@@ -629,9 +634,9 @@ try_remove(struct call *call, const struct removal *removal, struct knarr_result
         if (result_is(result, CAUSE_DIRECTORY_NOT_EMPTY))
             result->outcome = KNARR_DONE; /* the objects below stay, as in S3 */
     } else {
-        remove_hidden(call, removal->key, &old);
+        remove_hidden(call, removal, &old);
         options.version = old.version;
-        knarr_remove(call->knarr, old.uri, false, &options, result);
+        session_remove_stored_by(call->knarr, old.uri, removal->stored_position, &options, result);
     }
     if (result->seq > 0 && !call->bucket.is_mapped)
         remove_parents(call, old.uri);

@@ -23,7 +23,7 @@ struct object {
     bool exists;
     bool is_directory; /* only in a mapped bucket */
     char *uri;         /* of the file, or for a new file; NULL: the key is impossible here */
-    uint64_t size, mtime_ns, version;
+    uint64_t size, mtime_ns, version, stored_position;
     char *attributes;
     char etag[ETAG_BYTES]; /* without quotes */
 };
@@ -105,6 +105,7 @@ bool object_set_attribute(struct call *, const char *name, struct view value);
 struct removal {
     const char *key;
     const char *etag, *size, *time; /* conditions as the client wrote them, or NULL */
+    uint64_t stored_position; /* of an expiry: the one that the object must still have; else 0 */
 };
 
 /* Remove an object, if the conditions hold.  A missing object is no failure. */

@@ -114,7 +114,7 @@ save(struct call *call, bool removes)
 }
 
 static bool
-change_loaded(struct call *call, const char *name, const char *value)
+change_loaded(struct call *call, const char *name, const char *value, json_t *more)
 {
     const char *owner = settings_get(call, "owner");
 
@@ -129,17 +129,25 @@ change_loaded(struct call *call, const char *name, const char *value)
         json_object_set_new(call->settings, name, json_string(value));
     else if (name)
         json_object_del(call->settings, name);
+    json_object_update(call->settings, more);
     return save(call, !name);
 }
 
 bool
 settings_change(struct call *call, const char *name, const char *value)
 {
+    return settings_change_with(call, name, value, nullptr);
+}
+
+bool
+settings_change_with(struct call *call, const char *name, const char *value, json_t *more)
+{
     struct key_lock held;
     bool is_done;
 
     key_lock(call->service, &held, view_dup(view_of(call->bucket.name)));
-    is_done = settings_load(call, view_of(call->bucket.name)) && change_loaded(call, name, value);
+    is_done =
+        settings_load(call, view_of(call->bucket.name)) && change_loaded(call, name, value, more);
     key_unlock(call->service, &held);
     return is_done;
 }

@@ -2,12 +2,12 @@
 #define GATEWAY_S3_OBJECTS_SETTINGS_H
 
 /*
- * settings - loads and stores the ACL, the policy and the CORS rules of an S3 bucket.
+ * settings - loads and stores the ACL, the policy, the CORS and lifecycle rules of an S3 bucket.
  *
  * They are the file s3://settings/BUCKET in the gateways' own account, which they do not serve:
  *
  *     { "owner": "default", "uri": "s3://photos", "acl": "public-read",
- *       "policy": TEXT, "cors": XML }
+ *       "policy": TEXT, "cors": XML, "lifecycle": XML, "bucket_id": TEXT, "transition": TEXT }
  *
  * So backups, a recovery and a cluster have the settings, and no gateway keeps an old copy.  A
  * request without a key names no account.  So the first account with a setting owns the name of the
@@ -31,6 +31,8 @@ const char *settings_get(const struct call *, const char *name); /* "" without t
 bool settings_load_own(struct call *);
 /* Change a setting.  Without a value, remove the setting.  Without a name, remove all settings. */
 bool settings_change(struct call *, const char *name, const char *value);
+/* The same, and set the members of `more` in the same step. */
+bool settings_change_with(struct call *, const char *name, const char *value, json_t *more);
 
 /*
  * Record the account as the owner of the bucket's name.  Only then can a client without a key find

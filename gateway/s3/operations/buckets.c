@@ -195,7 +195,7 @@ delete_bucket(struct call *call)
             call->bucket.uri);
     if (!bucket_exists(call, &call->bucket) || !remove_directories(call))
         return false;
-    uploads_remove_of_bucket(call->knarr, call->bucket.name);
+    uploads_remove(call, call->bucket.name, nullptr, nullptr);
     return settings_change(call, NULL, NULL);
 }
 

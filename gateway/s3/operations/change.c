@@ -129,7 +129,7 @@ delete_object(struct call *call)
     return object_remove(call,
         &(struct removal){ call->key, call_header(call, "if-match"),
             call_header(call, "x-amz-if-match-size"),
-            call_header(call, "x-amz-if-match-last-modified-time") });
+            .time = call_header(call, "x-amz-if-match-last-modified-time") });
 }
 
 /* ---- DeleteObjects ---------------------------------------------------------------------------- */
@@ -169,7 +169,8 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
     struct bytes *document = &call->reply.body;
     const bool is_removed = row[VERSION] && *row[VERSION] && strcmp(row[VERSION], "null") != 0
         ? refuse(&call->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.")
-        : object_remove(call, &(struct removal){ row[KEY], row[ETAG], row[SIZE], row[TIME] });
+        : object_remove(call,
+              &(struct removal){ row[KEY], row[ETAG], row[SIZE], .time = row[TIME] });
     const char *element = is_removed ? "Deleted" : "Error";
 
     if (call->refusal.error == S3_UNAVAILABLE)

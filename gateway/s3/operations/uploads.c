@@ -53,12 +53,8 @@ add_content(void *bytes, const void *content, size_t length, uint64_t size)
     return true;
 }
 
-/*
- * Return the key of an upload, on the heap.  NULL: the upload does not exist, or the call has a
- * refusal.
- */
-static char *
-read_key(struct call *call, const char *directory)
+char *
+multipart_read_key(struct call *call, const char *directory)
 {
     char *uri = memory_print("%s/" RECORD, directory);
     struct bytes key = { NULL, 0, 0 };
@@ -80,8 +76,7 @@ refuse_missing(struct call *call)
 {
     return !call->refusal.error && bucket_exists(call, &call->bucket) &&
         refuse(&call->refusal, S3_NO_SUCH_UPLOAD,
-            "The upload does not exist. It was completed or aborted, or it is older than %d days.",
-            EXPIRY_DAYS);
+            "The upload does not exist. It was completed or aborted, or it has expired.");
 }
 
 bool
@@ -95,7 +90,7 @@ multipart_find(struct call *call, struct multipart *self)
     if (!is_id(id))
         return refuse_missing(call);
     self->uri = memory_print(UPLOADS "/%s_%s", call->bucket.name, id);
-    key = read_key(call, self->uri);
+    key = multipart_read_key(call, self->uri);
     if (key && strcmp(key, call->key) == 0)
         object_lookup(call, memory_print("%s/" RECORD, self->uri), &record);
     free(key);
@@ -246,7 +241,7 @@ part_store(struct call *call, const struct multipart *upload, struct object_sour
     if (!part_number(call, &number) ||
         !store_unless_newer(call, part_path(upload->uri, number), source))
         return false;
-    key = read_key(call, upload->uri);
+    key = multipart_read_key(call, upload->uri);
     if (key || call->refusal.error) {
         free(key);
         return !call->refusal.error;
@@ -420,7 +415,7 @@ on_upload(void *context, const struct knarr_entry *entry)
     if (!id)
         return false;
     strcpy(upload.id, id);
-    upload.key = read_key(all->call, entry->uri);
+    upload.key = multipart_read_key(all->call, entry->uri);
     if (upload.key) {
         all->at = memory_resize(all->at, (all->count + 1) * sizeof *all->at);
         all->at[all->count++] = upload;
@@ -507,45 +502,41 @@ list_uploads(struct call *call)
 /* ---- forgotten uploads ------------------------------------------------------------------------ */
 
 struct sweep {
-    struct knarr *knarr;
+    struct call *call;
     const char *bucket;
-    uint64_t before_ns;
+    upload_judge *is_over; /* NULL: all are */
+    void *context;
 };
 
 static bool
 on_swept(void *context, const struct knarr_entry *entry)
 {
+    static constexpr uint64_t EXPIRY_NS = UINT64_C(1'000'000'000) * 3600 * 24 * EXPIRY_DAYS;
     const struct sweep *self = context;
     const char *id = id_in(entry->name, self->bucket);
+    const uint64_t now_ns = clock_wall_ns();
     struct knarr_result result;
 
-    if (id && time_of_id(id) < self->before_ns) {
-        multipart_remove(self->knarr, entry->uri, &result);
+    if (!id)
+        return true;
+    const struct unfinished_upload upload = { .uri = entry->uri,
+        .bucket = { entry->name, (size_t) (id - 1 - entry->name) },
+        .stored_position = entry->stored_position,
+        .is_old = now_ns > EXPIRY_NS && time_of_id(id) < now_ns - EXPIRY_NS };
+
+    if (!self->is_over || self->is_over(self->context, &upload)) {
+        multipart_remove(self->call->knarr, entry->uri, &result);
         knarr_result_clear(&result);
     }
     return true;
 }
 
-static void
-sweep(struct sweep self)
+void
+uploads_remove(struct call *call, const char *bucket, upload_judge *is_over, void *context)
 {
+    struct sweep self = { call, bucket, is_over, context };
     struct knarr_result result;
 
-    knarr_list_names(self.knarr, UPLOADS, "", 0, on_swept, &self, &result);
+    knarr_list_names(call->knarr, UPLOADS, "", 0, on_swept, &self, &result);
     knarr_result_clear(&result);
-}
-
-void
-uploads_remove_old(struct knarr *knarr)
-{
-    const uint64_t expiry_ns = UINT64_C(1000000000) * 3600 * 24 * EXPIRY_DAYS,
-                   now_ns = clock_wall_ns();
-
-    sweep((struct sweep){ knarr, NULL, now_ns > expiry_ns ? now_ns - expiry_ns : 0 });
-}
-
-void
-uploads_remove_of_bucket(struct knarr *knarr, const char *bucket)
-{
-    sweep((struct sweep){ knarr, bucket, UINT64_MAX });
 }

@@ -33,6 +33,8 @@ struct multipart {
 /* Find the upload of the call.  Call multipart_fini() in any case. */
 bool multipart_find(struct call *, struct multipart *);
 void multipart_fini(struct multipart *);
+/* Return an upload's key, on the heap.  NULL: the upload does not exist, or the call has a refusal. */
+char *multipart_read_key(struct call *, const char *directory);
 /* Remove the upload with its parts. */
 void multipart_remove(struct knarr *, const char *uri, struct knarr_result *);
 
@@ -47,11 +49,18 @@ bool part_store(struct call *, const struct multipart *, struct object_source *)
  */
 uint64_t parts_find(const char *attributes, uint64_t number, uint64_t *offset, uint64_t *length);
 
+struct unfinished_upload {
+    const char *uri; /* of the directory */
+    struct view bucket;
+    uint64_t stored_position;
+    bool is_old; /* by the seven days that count without a lifecycle rule */
+};
+typedef bool upload_judge(void *context, const struct unfinished_upload *);
+
 /*
- * Remove expired uploads, or all uploads of a bucket.  Failures are ignored, because
- * uploads_remove_old() comes again.
+ * Remove the uploads of a bucket, or with NULL of the whole account. With `is_over`, remove only those
+ * that it chooses. Failures are ignored, because the next sweep comes within an hour.
  */
-void uploads_remove_old(struct knarr *);
-void uploads_remove_of_bucket(struct knarr *, const char *bucket);
+void uploads_remove(struct call *, const char *bucket, upload_judge *is_over, void *context);
 
 #endif

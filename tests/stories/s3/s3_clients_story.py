@@ -52,9 +52,9 @@ def environment(s3, **more):
 
 def client(s3, *first, **variables):
     """A function that runs the program with more words, and returns its output."""
-    def call(*words, code=0):
+    def call(*words, code=0, text=""):
         done = subprocess.run([*first, *words], cwd=s3.site.directory, env=environment(s3, **variables), text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_SECONDS)
+                              input=text, capture_output=True, timeout=TIMEOUT_SECONDS)
         assert done.returncode == code, "%s\n%s%s" % (words, done.stdout, done.stderr)
         return done.stdout + done.stderr
     return call
@@ -162,6 +162,39 @@ def test_mc_mirrors_with_streaming_signatures_and_shares_objects(site):
     assert fetch(s3.url + "/photos/a/new") == b"new"
     mc("rb", "--force", "k/photos")
     assert s3.ask("HEAD", "/photos")[0] == 404
+
+
+def test_mc_and_aws_manage_lifecycle_rules(site):
+    def listed():
+        rules = json.loads(aws("get-bucket-lifecycle-configuration", "--bucket", "photos"))["Rules"]
+        return [(rule.get("Prefix") or rule.get("Filter", {}).get("Prefix", ""), rule["Status"], rule["Expiration"]["Days"]) for rule in rules]
+
+    s3 = Endpoint(site)
+    mc, aws = mc_of(s3), client(s3, "aws", "--endpoint-url", s3.url, "s3api")
+    mc("mb", "k/photos")
+    mc("ilm", "rule", "add", "--expire-days", "7", "--prefix", "logs/", "k/photos")
+    mc("ilm", "rule", "add", "--expire-days", "90", "k/photos")
+    assert listed() == [("logs/", "Enabled", 7), ("", "Enabled", 90)]
+    for name, *options in (("Tag", "--expire-days", "1", "--tags", "a=b"), ("ObjectSizeGreaterThan", "--expire-days", "1", "--size-gt", "1MiB"),
+                           ("NoncurrentVersionExpiration", "--noncurrent-expire-days", "1")):
+        has(mc("ilm", "rule", "add", *options, "k/photos", code=1), name)
+    first, second = (rule["ID"] for rule in json.loads(mc("ilm", "rule", "export", "k/photos"))["Rules"])
+    mc("ilm", "rule", "edit", "--id", second, "--disable", "k/photos")
+    mc("ilm", "rule", "rm", "--id", first, "k/photos")
+    assert listed() == [("", "Disabled", 90)]
+
+    rules = {"Rules": [{"ID": "old-form", "Prefix": "tmp/", "Status": "Enabled", "Expiration": {"Days": 1}},
+                       {"ID": "uploads", "Filter": {}, "Status": "Enabled", "Expiration": {"Days": 30},
+                        "AbortIncompleteMultipartUpload": {"DaysAfterInitiation": 2}}]}
+    put(site.path("rules.json"), json.dumps(rules).encode())
+    aws("put-bucket-lifecycle-configuration", "--bucket", "photos", "--lifecycle-configuration", "file://rules.json")
+    has(mc("ilm", "rule", "ls", "k/photos"), "old-form", "tmp/", "uploads")
+    mc("ilm", "rule", "rm", "--all", "--force", "k/photos")
+    assert s3.ask("GET", "/photos", "lifecycle=")[0] == 404
+    mc("ilm", "rule", "import", "k/photos", text=json.dumps(rules))
+    assert listed() == [("tmp/", "Enabled", 1), ("", "Enabled", 30)]
+    aws("delete-bucket-lifecycle", "--bucket", "photos")
+    assert s3.ask("GET", "/photos", "lifecycle=")[0] == 404
 
 
 def test_s3cmd_puts_syncs_copies_signs_a_link_and_deletes(site):

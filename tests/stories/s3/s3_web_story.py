@@ -168,7 +168,7 @@ def test_rules_that_knarr_cannot_enforce_are_refused_and_a_missing_setting_is_40
     for name, code in lacks.items():
         s3.ask("GET", "/photos", query={name: ""}).fails(404, code)
         s3.ask("GET", "/none", query={name: ""}).fails(404, "NoSuchBucket")
-        assert s3.ask("PUT", "/photos", b"<a/>", query={name: ""}).status == (400 if name in ("policy", "cors") else 501)
+        assert s3.ask("PUT", "/photos", b"<a/>", query={name: ""}).status == (400 if name in ("policy", "cors", "lifecycle") else 501)
         assert s3.do("DELETE", "/photos", query={name: ""}).status == 204
     for name in "accelerate", "logging", "notification", "requestPayment":
         s3.do("GET", "/photos", query={name: ""})

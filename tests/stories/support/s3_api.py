@@ -5,6 +5,7 @@
 """
 
 import base64
+import email.utils
 import hashlib
 import hmac
 import http.client
@@ -19,6 +20,7 @@ from support import TIMEOUT_SECONDS, content_of, same, until
 from support.expect import AT_A_REGION
 
 ALL = {"access_key": "all", "secret_key": "secret of all", "buckets": ["*"]}
+LIFECYCLE = {"lifecycle": ""}
 ENCRYPTED = {"encryption": {"enabled": True, "provider": "local", "local": {"key_file": "keys/master.key"}}}
 
 
@@ -56,6 +58,8 @@ class Reply:
 class Client:
     """One connection, for one thread."""
 
+    ahead_s = 0  # see follow_clock()
+
     def __init__(self, url, key=ALL, host=None):
         self.url, self.key = url, key
         address = urllib.parse.urlsplit(url)
@@ -65,6 +69,10 @@ class Client:
                                                           context=ssl._create_unverified_context())
         else:
             self.connection = http.client.HTTPConnection(address.netloc, timeout=TIMEOUT_SECONDS)
+
+    def follow_clock(self):
+        """Sign with the gateway's time, which may be false."""
+        self.ahead_s = email.utils.parsedate_to_datetime(self.send("GET", "/minio/health/live").headers["Date"]).timestamp() - time.time()
 
     def sign(self, method, path, query, headers, payload, now):
         lower = {name.lower(): " ".join(str(value).split()) for name, value in headers.items()}
@@ -79,7 +87,7 @@ class Client:
 
     def prepare(self, method, path, body=b"", headers=None, query=None):
         """The target and the headers of a signed request."""
-        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() + self.ahead_s))
         headers = {"Host": self.host, "x-amz-date": now, "x-amz-content-sha256": hashlib.sha256(body).hexdigest(),
                    **(headers or {})}
         query = encode(query or {})
@@ -177,3 +185,14 @@ def with_bucket(site, *arguments, **more):
 def policy(name="photos/*", **more):
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::" + name, **more}
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
+
+
+def rule(prefix, days=0, upload_days=0, status="Enabled"):
+    expiration = "<Expiration><Days>%d</Days></Expiration>" % days
+    abort = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>%d</DaysAfterInitiation></AbortIncompleteMultipartUpload>" % upload_days
+    return "<Rule><Status>%s</Status><Filter><Prefix>%s</Prefix></Filter>%s</Rule>" % (
+        status, prefix, expiration * bool(days) + abort * bool(upload_days))
+
+
+def lifecycle(*rules):
+    return ("<LifecycleConfiguration>%s</LifecycleConfiguration>" % "".join(rules)).encode()
