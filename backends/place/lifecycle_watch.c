@@ -2,6 +2,8 @@
 
 #include "base/clock.h"
 
+#include <string.h>
+
 enum { USUAL_MS = 3600000, AFTER_FAILURE_MS = 60000, WITH_EXPIRY_MS = 10000 };
 
 bool
@@ -13,7 +15,10 @@ lifecycle_watch_begin(struct lifecycle_watch *self, const struct backend_kind *k
     return kind->lifecycle != NULL;
 }
 
-/* Read the rules. A failure leaves the known rules. The right to read the rules is optional. */
+/*
+ * Read the rules. A failure leaves the known rules, and the right to read them is optional. But an
+ * answer that we cannot parse may hide any rule.
+ */
 void
 lifecycle_watch_read(struct lifecycle_watch *self, struct blocking place)
 {
@@ -26,8 +31,13 @@ lifecycle_watch_read(struct lifecycle_watch *self, struct blocking place)
     self->rules.versioning = rules.versioning;
     if (outcome == DONE)
         self->rules = rules;
+    else if (report.cause == CAUSE_DAMAGED)
+        strcpy(self->rules.unknown,
+            "the service describes its lifecycle rules in an unknown form, so they may delete "
+            "files");
     if (self->rules.expiry[0])
         self->due_ms = clock_ms() + WITH_EXPIRY_MS;
-    else if (outcome == RETRY && report.cause != CAUSE_PERMISSION_DENIED)
+    else if (self->rules.unknown[0] ||
+        (outcome == RETRY && report.cause != CAUSE_PERMISSION_DENIED))
         self->due_ms = clock_ms() + AFTER_FAILURE_MS;
 }

@@ -9,7 +9,11 @@
  * may match any object of the place. So a rule with a limit on the size still counts, because files
  * have any size. A rule for a tag counts only if the configured header x-amz-tagging has that tag.
  *
- * Source: Amazon S3 API Reference, GetBucketLifecycleConfiguration.
+ * A condition can only narrow a rule, so we ignore one that we do not know. But any other unknown
+ * element may be an action that deletes, and makes the rules *unknown*.
+ *
+ * Sources: Amazon S3 API Reference, GetBucketLifecycleConfiguration; Cloud Storage XML API, Get
+ * bucket lifecycle, whose rules consist of an Action and a Condition.
  */
 
 #include "base/bucket/bucket.h"
@@ -23,6 +27,7 @@ enum versioning { VERSIONING_UNKNOWN, VERSIONING_OFF, VERSIONING_ON };
 struct lifecycle {
     char expiry[LIFECYCLE_TEXT_BYTES];    /* removes present objects */
     char archiving[LIFECYCLE_TEXT_BYTES]; /* moves objects or old versions to an archive class */
+    char unknown[LIFECYCLE_TEXT_BYTES];   /* may do either, for all we know */
     uint64_t version_days;                /* the shortest life of old versions; 0: no limit */
     enum versioning versioning;           /* from another request */
 };

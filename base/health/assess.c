@@ -527,6 +527,8 @@ assess_place(const struct place_facts *place, struct health *health)
         add(health, HEALTH_SCAN_LATE, name, NULL, "%s: the scan is late, and is catching up", name);
     if (place->expiry && *place->expiry)
         add(health, HEALTH_BUCKET_EXPIRES, name, NULL, "%s: %s", name, place->expiry);
+    if (place->unknown_rule && *place->unknown_rule)
+        add(health, HEALTH_BUCKET_RULE_UNKNOWN, name, NULL, "%s: %s", name, place->unknown_rule);
     if (place->archiving && *place->archiving)
         add(health, HEALTH_BUCKET_ARCHIVES, name, NULL, "%s: %s", name, place->archiving);
     if (place->manifest_refusal && *place->manifest_refusal)

@@ -90,8 +90,8 @@ struct place_facts {
     enum scan_delay { SCAN_ON_TIME, SCAN_CATCHES_UP, SCAN_OVERDUE } scan;
     /* Some files that only this backup has cannot be stored on the primary. */
     bool has_refused_files;
-    const char *expiry, *archiving; /* as in struct lifecycle */
-    const char *manifest_refusal;   /* why the manifest or the kit is unusable; or "" */
+    const char *expiry, *archiving, *unknown_rule; /* as in struct lifecycle */
+    const char *manifest_refusal; /* why the manifest or the kit is unusable; or "" */
 };
 
 struct folder_facts {

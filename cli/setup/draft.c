@@ -102,7 +102,7 @@ check_directory(const char *path, struct report *report)
     return outcome == DONE ? check_writable(path, report) : outcome;
 }
 
-/* Refuse a bucket that would remove the copies. Unreadable rules are left to doctor. */
+/* Refuse a bucket that would remove the copies. The right to read its rules is optional. */
 static enum outcome
 check_lifecycle(const struct conf *conf, const struct conf_backend *backup, struct report *report)
 {
@@ -110,8 +110,15 @@ check_lifecycle(const struct conf *conf, const struct conf_backend *backup, stru
     struct lifecycle rules;
 
     backend_args_of(conf, backup, &args);
-    if (s3_examine_lifecycle(&args, &rules, report) != DONE)
+    if (s3_examine_lifecycle(&args, &rules, report) != DONE) {
+        fprintf(stderr,
+            "knarr: warning: the bucket's lifecycle rules are unknown, so make sure that none "
+            "deletes files: %s\n",
+            report->text);
         return DONE;
+    }
+    if (rules.unknown[0])
+        fprintf(stderr, "knarr: warning: %s\n", rules.unknown);
     if (rules.expiry[0])
         return report_set(report, REFUSED, CAUSE_CONFIG,
             "%s. Remove the rule, or choose a prefix that the rule does not cover", rules.expiry);

@@ -559,7 +559,7 @@ decide_keeps_version(const struct old_copy_facts *f)
 bool
 decide_trusts_versioning(const struct lifecycle *rules, uint64_t keep_days)
 {
-    return rules->versioning == VERSIONING_ON &&
+    return rules->versioning == VERSIONING_ON && !rules->unknown[0] &&
         (rules->version_days == 0 || rules->version_days >= keep_days);
 }
 

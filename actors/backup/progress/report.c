@@ -47,6 +47,7 @@ send_part(struct backup *self, enum place_state state, struct view results)
                 .lost_primary = self->claim->marker.lost_seq > 0 && !self->claim->is_rescued,
                 .expiry = view_of(self->claim->lifecycle.rules.expiry),
                 .archiving = view_of(self->claim->lifecycle.rules.archiving),
+                .unknown_rule = view_of(self->claim->lifecycle.rules.unknown),
                 .refusal = view_of(self->phase == FOLLOWING ? claim_refusal(self) : ""),
                 .cursor = cursor->position,
                 .saved = self->rounds.saved,

@@ -285,6 +285,7 @@ feed_begin_report(struct journal *self, unsigned b, const struct message_progres
         note_versions(&feed->versions, m);
     snprintf(feed->lifecycle.expiry, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->expiry));
     snprintf(feed->lifecycle.archiving, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->archiving));
+    snprintf(feed->lifecycle.unknown, LIFECYCLE_TEXT_BYTES, "%.*s", VIEW(m->unknown_rule));
     report_set(&feed->refusal, REFUSED, CAUSE_NONE, "%.*s", VIEW(m->refusal));
     report_set(&feed->down, RETRY, m->state == PLACE_ABSENT ? CAUSE_NOT_FOUND : CAUSE_IO, "%.*s",
         VIEW(m->reason));

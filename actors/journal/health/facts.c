@@ -99,6 +99,7 @@ collect_place(struct journal *self, unsigned place)
 
     facts.expiry = rules->expiry;
     facts.archiving = rules->archiving;
+    facts.unknown_rule = rules->unknown;
     facts.manifest_refusal = feed ? feed->refusal.text : "";
     return facts;
 }
