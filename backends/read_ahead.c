@@ -351,6 +351,7 @@ copy_chunk(const struct chunk *chunk, struct reading *reading)
         !accepts_version(reading, &fetched->entry))
         return false;
     memcpy((char *) reading->into + reading->got, (char *) fetched->into + skipped, length);
+    reading->is_unchecked = fetched->is_unchecked || (reading->got > 0 && reading->is_unchecked);
     reading->got += length;
     reading->entry = fetched->entry;
     return true;
@@ -358,7 +359,7 @@ copy_chunk(const struct chunk *chunk, struct reading *reading)
 
 /*
  * Answer a read from the chunks. REFUSED, without a report: only the place can answer. The failure
- * of a chunk is passed on, because a bucket reports a wrong ETag only once. But damage may be in a
+ * of a chunk is passed on, because a bucket reports a wrong hash only once. But damage may be in a
  * part of the chunk that the read does not want.
  */
 static enum outcome

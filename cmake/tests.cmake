@@ -67,6 +67,17 @@ foreach(layer base conf transport backends actors client gateway cli)
       endforeach()
       test_in_part(${test}_ceph unit quick)
       test_in_part(${test}_swift unit buckets) # takes minutes
+      set(habits opaque_etags own_multipart_etags unpacks object_lock limits_versions google
+                 wants_header no_part_copy unknown_400) # of tests/services/hosted.py
+      list(JOIN habits + all)
+      add_test(NAME ${test}_hosted
+               COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with hosted+${all} $<TARGET_FILE:${target}>)
+      test_in_part(${test}_hosted unit quick)
+      foreach(habit ${habits})
+        add_test(NAME ${test}_${habit}
+                 COMMAND ${CMAKE_SOURCE_DIR}/tests/services/with hosted+${habit} $<TARGET_FILE:${target}>)
+        test_in_part(${test}_${habit} unit buckets)
+      endforeach()
       continue()
     endif()
     if(name STREQUAL "local_disks_test") # on file systems with less metadata

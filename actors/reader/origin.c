@@ -282,18 +282,19 @@ read_released(struct job *job)
 /* ---- from the primary ----------------------------------------------------------------------- */
 
 /*
- * Compare the primary's file with the recorded hash. A large file with block checksums is compared
- * only at its last piece: such a file is rarely wrong, and a bucket would deliver the file twice.
+ * Compare the primary's file with the recorded hash. A large file with block checksums is rarely
+ * wrong, and a bucket would deliver a file twice, so these are compared only at their last piece.
  * An unverified file of any size is compared first, or a read of a range would check nothing.
  */
 static enum outcome
 verify_primary(struct job *job)
 {
-    const uint64_t checked_bytes = job->all->verified.is_near ? VERIFIED_FIRST_BYTES : 0;
     struct reading again = *job->reading;
+    const uint64_t disk_bytes =
+        again.is_unchecked ? VERIFIED_FIRST_DISK_BYTES : VERIFIED_FIRST_BYTES;
     const uint64_t first_bytes = job->file.is_unverified ? UINT64_MAX
-        : again.is_unchecked                             ? VERIFIED_FIRST_DISK_BYTES
-                                                         : checked_bytes;
+        : job->all->verified.is_near                     ? disk_bytes
+                                                         : 0;
 
     again.if_version = again.entry.version;
     again.shows_damage = true;

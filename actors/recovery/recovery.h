@@ -91,7 +91,8 @@ struct recovery_destination {
     /* Where the named backup's intake log was replayed, if that backup must not change; or NULL. */
     const char *redone_directory;
     struct recovery_time time; /* excludes `is_consistent` and `takes_unlisted` */
-    bool can_rewind; /* the named backup is a bucket whose own versions reach back to the time */
+    bool can_rewind;  /* the named backup is a bucket whose own versions reach back to the time */
+    bool is_unfenced; /* the old server should have been fenced, and is not */
 
     /* Called before the first change. Opens a new catalog, if necessary. */
     enum outcome (*begin)(struct recovery_destination *, struct report *);

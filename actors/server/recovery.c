@@ -310,7 +310,7 @@ await_fence(struct offline_recovery *self, const struct conf *conf,
 /*
  * Fence the old server before the first read, because it may return at any time. A backup that is
  * read-only, full or damaged cannot record the fence. That must not keep anybody from their files,
- * so we only stop if another attempt can succeed.
+ * so we only stop if another attempt can succeed. Otherwise the recovery fails at its end.
  */
 static enum outcome
 fence(struct offline_recovery *self, struct report *report)
@@ -325,6 +325,7 @@ fence(struct offline_recovery *self, struct report *report)
         report->cause == CAUSE_TIMEOUT)
         return outcome;
     self->options->fence_failure = *report;
+    self->target.is_unfenced = true;
     return DONE;
 }
 
@@ -464,7 +465,7 @@ examine_bucket(struct offline_recovery *self, struct report *report)
     if (!backup || !backup->bucket)
         return DONE;
     backend_args_of(conf, backup, &args);
-    outcome = s3_rewind(&args, PLACE_MARKER, self->options->at_ns, report);
+    outcome = s3_rewind(&args, PLACE_MARKER, self->options->at_ns, self->options->warn, report);
     self->target.can_rewind = backup->bucket->as_of_ns > 0;
     backup->bucket->as_of_ns = 0; /* the recovery reads the present manifest first */
     return outcome;

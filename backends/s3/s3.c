@@ -43,7 +43,6 @@ s3_open(struct backend **backend, const struct backend_args *args, struct report
     self->fence = args->fence;
     self->pace = args->pace;
     self->locks = path_locks_new();
-    self->may_have_lock = args->keep_days > 0;
     *backend = self;
     return DONE;
 }
@@ -61,7 +60,7 @@ s3_close(struct backend **backend)
     fence_free(self);
     assert(!self->jobs);
     pool_free(&self->own_pool);
-    etag_checks_free(self);
+    running_checks_free(self);
     sidecars_free(self);
     tags_free(self);
     recents_free(self);

@@ -33,8 +33,9 @@ enum outcome s3_examine_lifecycle(const struct backend_args *, struct lifecycle 
 struct s3_retention {
     bool is_versioned;    /* else the other fields are zero */
     uint64_t expiry_days; /* the shortest lifecycle rule for old versions; 0: none */
-    uint64_t lock_days;   /* default retention of Object Lock; 0: none, or not readable */
-    bool is_expiry_known; /* the keys may read the lifecycle rules */
+    uint64_t lock_days;   /* default retention of Object Lock; 0: none, or unknown */
+    bool is_expiry_known; /* we may read the lifecycle rules, and understand them */
+    bool is_lock_known;
 };
 
 /* Read the settings. Not DONE: the keys cannot read the versioning, or list versions. */
@@ -48,10 +49,10 @@ bool s3_was_never_versioned(const struct backend_args *);
  * Let all reads see the bucket as it was at `at_ns`, by setting bucket.as_of_ns. That happens only
  * if the bucket's versions reach back so far, which we judge by one file: `witness` must still have
  * its version of that time. Call before any handle on the bucket opens. Not DONE: the versions
- * cannot be listed.
+ * cannot be listed. If no attempt could read the service's list, we only call `warn`, unless NULL.
  */
 enum outcome s3_rewind(const struct backend_args *, const char *witness, uint64_t at_ns,
-    struct report *);
+    void (*warn)(const char *text), struct report *);
 
 /* Unfinished multipart uploads below the prefix. */
 struct s3_uploads {

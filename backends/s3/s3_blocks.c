@@ -7,7 +7,7 @@
  *
  * A hash is the first eight digits of the block's XXH3 (64 bits). The last block may be shorter. A
  * read of some bytes of a block fetches the whole block. An object of one block needs no hashes:
- * every read fetches the whole object, and the ETag verifies the bytes. Swift accepts at most 32
+ * every read fetches the whole object, which s3_whole.c verifies. Swift accepts at most 32
  * hashes in a header line.
  */
 #include "backends/s3/s3_internal.h"
@@ -150,46 +150,12 @@ are_whole(uint64_t size, uint64_t offset, struct view bytes)
     return bytes.length > 0 && is_border(offset, size) && is_border(offset + bytes.length, size);
 }
 
-bool
-object_is_intact(const struct s3_request *request, struct view whole)
-{
-    const char *hash = http_header(&request->http, "x-amz-meta-sha256");
-    char text[SIGV4_HEX_BYTES];
-
-    if (object_tag_is_md5(request)) {
-        s3_md5(whole, text);
-        return version_of(http_header(&request->http, "ETag")) == version_of(text);
-    }
-    sigv4_hash(whole, text);
-    return !hash || strcmp(hash, text) == 0;
-}
-
-struct check {
-    const struct s3_request *request;
-    struct view bytes;
-    bool is_intact;
-};
-
-static void
-check_whole(void *arg)
-{
-    struct check *check = arg;
-
-    check->is_intact = object_is_intact(check->request, check->bytes);
-}
-
 enum piece_check
-object_verify(struct job *job, const struct s3_request *request, uint64_t size, uint64_t offset,
+blocks_verify(struct job *job, const struct s3_request *request, uint64_t size, uint64_t offset,
     struct view bytes)
 {
     const char *hashes = http_header(&request->http, S3_BLOCKS_LABEL);
-    const bool is_whole = offset == 0 && bytes.length == size && object_part_bytes(request) == 0;
-    struct check check = { request, bytes, false };
 
-    if (is_whole) {
-        job_compute(job, bytes.length, check_whole, &check);
-        return check.is_intact ? PIECE_INTACT : PIECE_DAMAGED;
-    }
     if (!are_whole(size, offset, bytes))
         return PIECE_UNCHECKED;
     if (hashes && strcmp(hashes, S3_BLOCKS_IN_SIDECAR) == 0)

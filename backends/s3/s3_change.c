@@ -317,7 +317,7 @@ link_version(struct task *task)
     if (!key)
         return REFUSED;
     key_decode(id.text);
-    outcome = s3_send_query(job, HTTP_HEAD, key, version_query(id.text));
+    outcome = s3_send_query(job, HTTP_HEAD, key, version_query(job->place, id.text));
     if (outcome == DONE) {
         source.head = s3_take_response(job);
         outcome = transfer_file(task, &source);

@@ -27,6 +27,7 @@ struct copying {
     /* These values replace the source's values, unless "". */
     char mode[NUMBER_BYTES], time[OBJECT_TIME_BYTES], part_bytes[NUMBER_BYTES];
     bool is_tag_confirmed; /* a HEAD confirmed the ETag; the service need not compare */
+    bool lacks_part_copy;  /* the service may have refused the first part for that reason */
 };
 
 /* ---- metadata ------------------------------------------------------------------------------- */
@@ -70,7 +71,6 @@ add_labels(const struct copying *self, struct s3_request *request)
         if (label_of(self, *name))
             s3_request_header(request, *name, "%s", label_of(self, *name));
     object_add_storage_class(request->place, request, self->copy->to);
-    s3_request_configured_headers(request->place, request);
 }
 
 /* Return true if the object is the wanted copy. An attribute may have replaced the content-type. */
@@ -95,7 +95,7 @@ static enum outcome
 head_source(const struct copying *self)
 {
     return s3_send_query(self->job, HTTP_HEAD, self->copy->from,
-        version_query(self->copy->version_id));
+        version_query(self->job->place, self->copy->version_id));
 }
 
 static void
@@ -235,10 +235,23 @@ complete(const struct copying *self, const char *id, const struct parts *parts)
     if (outcome != RETRY || (request->http.status != 404 && request->http.status / 100 != 2))
         return outcome;
     outcome = s3_send_query(job, HTTP_HEAD, self->copy->to, NULL);
-    if (outcome != DONE || matches_copy(self, request))
+    if (outcome != DONE)
         return outcome;
-    return report_set(&job->report, RETRY, CAUSE_CONFLICT, "%s: the upload of %s is gone",
-        job->place->name, self->copy->to);
+    if (!matches_copy(self, request))
+        return report_set(&job->report, RETRY, CAUSE_CONFLICT, "%s: the upload of %s is gone",
+            job->place->name, self->copy->to);
+    if (self->copy->etag)
+        *self->copy->etag = version_of(s3_response_etag(request));
+    return DONE;
+}
+
+/* Return true if a service without UploadPartCopy might answer so. It may take it for an upload. */
+static bool
+may_be_unknown(const struct s3_request *request)
+{
+    const int status = request->http.status;
+
+    return status == 200 || status == 400 || status == 405 || status == 501;
 }
 
 /* Copy all parts. The record lets s3_cleanup.c abort the upload if the upload is abandoned. */
@@ -253,8 +266,10 @@ fill_upload(struct copying *self, const char *id)
 
     while (outcome == DONE && parts.count * job->place->bucket->copy_bytes < copy->size) {
         outcome = send_copy(self, id, parts.count + 1);
-        if (outcome != DONE)
+        if (outcome != DONE) {
+            self->lacks_part_copy = parts.count == 0 && may_be_unknown(&job->request);
             break;
+        }
         upload_tag(&job->request, tag);
         parts_set(&parts, parts.count + 1, tag);
     }
@@ -285,7 +300,39 @@ copy_parts(struct copying *self)
     }
     if (outcome == DONE)
         outcome = fill_upload(&labelled, id);
+    self->lacks_part_copy = labelled.lacks_part_copy;
     s3_request_fini(&head);
+    return outcome;
+}
+
+static enum outcome
+copy_whole(struct copying *self)
+{
+    const enum outcome outcome = send_copy(self, NULL, 0);
+
+    self->job->request.success_element = COPY_TAG; /* for upload_tag() */
+    if (outcome == DONE)
+        remember_copy(self);
+    return outcome;
+}
+
+/*
+ * Google cannot copy a part, but copies an object of any size at once. If that fails too, the first
+ * failure says whether another attempt can help.
+ */
+static enum outcome
+copy_large(struct copying *self)
+{
+    const enum outcome outcome = copy_parts(self);
+    const struct report first = self->job->report;
+
+    if (!self->lacks_part_copy)
+        return outcome;
+    const enum outcome of_whole = copy_whole(self);
+
+    if (of_whole != REFUSED)
+        return of_whole;
+    self->job->report = first;
     return outcome;
 }
 
@@ -294,7 +341,6 @@ object_copy(struct job *job, const struct copy *copy)
 {
     const struct change *change = copy->change;
     struct copying self = { .job = job, .copy = copy, .source = copy->source };
-    enum outcome outcome;
 
     if (copy->etag) /* unless the service reports another ETag */
         *copy->etag = version_of(copy->tag);
@@ -302,11 +348,5 @@ object_copy(struct job *job, const struct copy *copy)
         snprintf(self.mode, sizeof self.mode, "%u", 0100000 | change->mode);
     if (change && change->sets_attributes)
         object_print_time(self.time, change->mtime_ns);
-    if (copy->size > job->place->bucket->copy_bytes)
-        return copy_parts(&self);
-    outcome = send_copy(&self, NULL, 0);
-    job->request.success_element = COPY_TAG; /* for upload_tag() */
-    if (outcome == DONE)
-        remember_copy(&self);
-    return outcome;
+    return copy->size > job->place->bucket->copy_bytes ? copy_large(&self) : copy_whole(&self);
 }

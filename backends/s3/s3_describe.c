@@ -33,16 +33,6 @@ object_hash(const struct change *change, char text[S3_HASH_TEXT_BYTES])
         hex_write(text, change->hash, CONTENT_HASH_BYTES);
 }
 
-void
-s3_request_configured_headers(const struct backend *self, struct s3_request *request)
-{
-    char *const *header = self->bucket->headers;
-
-    for (; header && *header; header += 2)
-        if (strcmp(header[0], STORAGE_CLASS_HEADER) != 0)
-            s3_request_header(request, header[0], "%s", header[1]);
-}
-
 /*
  * Return true if the object holds a file's content for long. A cheaper class charges for reads and
  * for early removals, so stages, priors and knarr's own objects keep the bucket's default.
@@ -77,7 +67,7 @@ object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns)
 }
 
 /* Add time and mode as rclone and s3fs do, and hashes for comparisons by other programs. */
-void
+uint64_t
 object_describe(const struct task *task, uint64_t part_bytes, struct s3_request *request)
 {
     const struct change *change = task->change;
@@ -94,7 +84,7 @@ object_describe(const struct task *task, uint64_t part_bytes, struct s3_request 
         object_hash(change, request->hash); /* the service compares it with the body */
         if (!*request->hash)
             sigv4_hash(request->body, request->hash);
-        s3_request_header(request, METADATA "sha256", "%s", request->hash);
+        s3_request_header(request, S3_HASH_LABEL, "%s", request->hash);
         if (!task->job.place->is_encrypted)
             blocks_describe(request);
     } else { /* the ETag is computed from the ETags of the parts */
@@ -106,9 +96,10 @@ object_describe(const struct task *task, uint64_t part_bytes, struct s3_request 
             s3_request_header(request, S3_BLOCKS_LABEL, S3_BLOCKS_IN_SIDECAR);
     }
     object_add_storage_class(task->job.place, request, task->key);
-    s3_request_configured_headers(task->job.place, request);
-    if (task->job.place->bucket->guesses_type)
+    if (task->job.place->bucket->guesses_type &&
+        !bucket_header(task->job.place->bucket, "content-type"))
         s3_request_header(request, "content-type", "%s", name_type(task->key));
+    return time_ns;
 }
 
 bool
@@ -131,11 +122,11 @@ object_matches(const struct task *task, struct view body, const struct s3_reques
 
 /*
  * Compare a multipart object with the PUT. If the caller gave a time, the time identifies the file.
- * Two files may have the same time, but not the same hash. A stage has neither time nor size, and
- * the ETag identifies the stage.
+ * Two files may have the same time, but not the same hash. If the PUT lacks a time or a size,
+ * only the caller can tell that the object `is_ours`.
  */
 bool
-multipart_object_matches(const struct task *task, const struct s3_request *head, bool has_tag)
+multipart_object_matches(const struct task *task, const struct s3_request *head, bool is_ours)
 {
     const struct change *change = task->change;
     const char *there = http_header(&head->http, METADATA "knarr-sha256");
@@ -146,9 +137,9 @@ multipart_object_matches(const struct task *task, const struct s3_request *head,
     object_hash(change, hash);
     if (there && *hash && strcmp(there, hash) != 0)
         return false;
-    if (entry.mode != change->mode || (!has_tag && entry.size != change->size))
+    if (entry.mode != change->mode || (!is_ours && entry.size != change->size))
         return false;
-    return change->mtime_ns > 0 ? entry.mtime_ns == change->mtime_ns : has_tag;
+    return change->mtime_ns > 0 ? entry.mtime_ns == change->mtime_ns : is_ours;
 }
 
 bool
@@ -213,7 +204,8 @@ void
 object_entry(const struct s3_request *request, struct entry *entry)
 {
     const char *range = http_header(&request->http, "Content-Range");
-    const char *length = http_header(&request->http, "Content-Length");
+    const char *sent = http_header(&request->http, "Content-Length");
+    const char *length = sent ? sent : http_header(&request->http, "x-goog-stored-content-length");
     const char *total = range ? strchr(range, '/') : NULL;
 
     *entry = (struct entry){
@@ -235,7 +227,7 @@ object_is_encrypted(const struct s3_request *request)
         http_header(&request->http, "x-amz-server-side-encryption-customer-algorithm");
 }
 
-/* Return true if the ETag is the content's MD5: not for a multipart or an encrypted object. */
+/* Return true if the ETag may be the content's MD5: not for a multipart or an encrypted object. */
 bool
 object_tag_is_md5(const struct s3_request *request)
 {

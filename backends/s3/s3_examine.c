@@ -2,11 +2,13 @@
 
 #include "backends/s3/s3.h"
 
+#include "backends/place/marker.h"
 #include "backends/s3/directory/s3_past.h"
 #include "backends/s3/s3_upload.h"
 #include "base/bucket/xml.h"
 #include "base/clock.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
 #define PROBE ".knarr-doctor-object"
@@ -249,42 +251,72 @@ s3_examine(const struct backend_args *args, struct s3_traits *traits, struct rep
 
 /* ---- versioning and lifecycle rules --------------------------------------------------------- */
 
+#define VERSIONING "VersioningConfiguration"
 #define RETENTION "ObjectLockConfiguration/Rule/DefaultRetention/"
 
+/* The answer to ?versioning or ?object-lock. */
+struct setting {
+    const char *root;
+    bool has_root;
+    char status[16];
+    uint64_t lock_days;
+};
+
+/* A service without the setting may ignore the query, and send a listing. */
 static void
 on_setting(void *context, const char *path, char *text)
 {
-    struct s3_retention *settings = context;
+    struct setting *self = context;
 
-    if (strcmp(path, "VersioningConfiguration/Status") == 0)
-        settings->is_versioned = strcmp(text, "Enabled") == 0;
+    self->has_root = strcmp(path, self->root) == 0 || strcmp(path, "ListBucketResult") == 0;
+    if (strcmp(path, VERSIONING "/Status") == 0)
+        sscanf(text, "%15s", self->status);
     else if (strcmp(path, RETENTION "Days") == 0)
-        settings->lock_days = strtoull(text, NULL, 10);
+        self->lock_days = strtoull(text, NULL, 10);
     else if (strcmp(path, RETENTION "Years") == 0)
-        settings->lock_days = 365 * strtoull(text, NULL, 10);
+        self->lock_days = 365 * strtoull(text, NULL, 10);
 }
 
 static enum outcome
-read_settings(struct job *job, char *take_query, struct s3_retention *settings)
+refuse_answer(struct job *job, const char *root)
 {
-    const enum outcome outcome = s3_send_query(job, HTTP_GET, NULL, take_query);
+    return report_set(&job->report, REFUSED, CAUSE_DAMAGED,
+        "%s: the answer of %.80s is no valid %s", job->place->name, job->place->bucket->server,
+        root);
+}
 
-    if (outcome == DONE)
-        xml_read(s3_response_body(&job->request), on_setting, settings);
-    return outcome;
+static enum outcome
+read_setting(struct job *job, const char *name, const char *root, struct setting *setting)
+{
+    const enum outcome outcome =
+        s3_send_query(job, HTTP_GET, NULL, query_of(name, "", (char *) NULL));
+
+    *setting = (struct setting){ .root = root };
+    if (outcome != DONE ||
+        (xml_read(s3_response_body(&job->request), on_setting, setting) && setting->has_root))
+        return outcome;
+    *setting = (struct setting){ .root = root };
+    return refuse_answer(job, root);
 }
 
 /* Ask for the bucket's versioning. A service may report ids although it keeps no versions. */
 static enum versioning
 versioning_read(struct job *job)
 {
-    struct s3_retention settings = { .is_versioned = false };
+    static const char *const off[] = { "", "Suspended", "Disabled", "Off" };
+    struct setting setting;
 
-    if (!job->place->bucket->loses_metadata &&
-        read_settings(job, query_of("versioning", "", (char *) NULL), &settings) != DONE &&
-        job->report.cause != CAUSE_UNSUPPORTED)
-        return VERSIONING_UNKNOWN;
-    return settings.is_versioned ? VERSIONING_ON : VERSIONING_OFF;
+    if (job->place->bucket->loses_metadata)
+        return VERSIONING_OFF;
+    if (read_setting(job, "versioning", VERSIONING, &setting) != DONE)
+        return job->report.cause == CAUSE_UNSUPPORTED ? VERSIONING_OFF : VERSIONING_UNKNOWN;
+    if (strcmp(setting.status, "Enabled") == 0)
+        return VERSIONING_ON;
+    for (size_t i = 0; i < sizeof off / sizeof *off; i++)
+        if (strcmp(setting.status, off[i]) == 0)
+            return VERSIONING_OFF;
+    refuse_answer(job, VERSIONING);
+    return VERSIONING_UNKNOWN;
 }
 
 /* Read the rules. rclone's server has none, and would answer with a listing of all files. */
@@ -300,11 +332,9 @@ read_lifecycle(struct job *job, struct lifecycle *rules)
     outcome = s3_send_query(job, HTTP_GET, NULL, query_of("lifecycle", "", (char *) NULL));
     if (outcome != DONE)
         return is_missing(job, outcome) || job->report.cause == CAUSE_UNSUPPORTED ? DONE : outcome;
-    if (lifecycle_parse(s3_response_body(&job->request), bucket, rules))
-        return DONE;
-    return report_set(&job->report, REFUSED, CAUSE_DAMAGED,
-        "%s: the answer of %.80s is no valid LifecycleConfiguration", job->place->name,
-        bucket->server);
+    return lifecycle_parse(s3_response_body(&job->request), bucket, rules)
+        ? DONE
+        : refuse_answer(job, "LifecycleConfiguration");
 }
 
 enum outcome
@@ -355,16 +385,27 @@ examine_retention(struct job *job)
     struct s3_retention *settings = &((struct retention_job *) job)->settings;
     const enum versioning versioning = versioning_read(job);
     struct lifecycle rules;
+    struct setting lock;
+    struct versions found;
 
     settings->is_versioned = versioning == VERSIONING_ON;
     if (!settings->is_versioned)
         return versioning == VERSIONING_OFF ? DONE : RETRY;
-    read_settings(job, query_of("object-lock", "", (char *) NULL), settings);
-    settings->is_expiry_known = read_lifecycle(job, &rules) == DONE;
+    settings->is_lock_known =
+        read_setting(job, "object-lock", "ObjectLockConfiguration", &lock) == DONE ||
+        job->report.cause == CAUSE_NOT_FOUND || job->report.cause == CAUSE_UNSUPPORTED;
+    settings->lock_days = lock.lock_days;
+    settings->is_expiry_known = read_lifecycle(job, &rules) == DONE && !rules.unknown[0];
     settings->expiry_days = rules.version_days;
-    return s3_send_query(job, HTTP_GET, NULL,
-        query_of("max-keys", "1", "prefix", job->place->bucket->prefix, "versions", "",
-            (char *) NULL));
+    char *key = key_of(job->place, PLACE_MARKER, false, &job->report);
+
+    if (!key)
+        return REFUSED;
+    const enum outcome outcome = versions_find(job, key, ONE_KEY, UINT64_MAX, &found);
+
+    versions_fini(&found);
+    free(key);
+    return outcome;
 }
 
 enum outcome
@@ -380,42 +421,31 @@ s3_examine_retention(const struct backend_args *args, struct s3_retention *reten
 
 struct status_job {
     struct job job; /* must be first */
-    bool has_status;
+    struct setting setting;
 };
-
-/* Versioning can only be suspended, so a bucket that once had it keeps a status. */
-static void
-on_status(void *context, const char *path, char *text)
-{
-    if (strcmp(path, "VersioningConfiguration/Status") == 0 && *text)
-        ((struct status_job *) context)->has_status = true;
-}
 
 static enum outcome
 read_status(struct job *job)
 {
-    const enum outcome outcome =
-        s3_send_query(job, HTTP_GET, NULL, query_of("versioning", "", (char *) NULL));
-
-    if (outcome == DONE && !xml_read(s3_response_body(&job->request), on_status, job))
-        return REFUSED;
-    return outcome;
+    return read_setting(job, "versioning", VERSIONING, &((struct status_job *) job)->setting);
 }
 
+/* Versioning can only be suspended, so a bucket that once had it keeps a status. */
 bool
 s3_was_never_versioned(const struct backend_args *args)
 {
-    struct status_job self = { .has_status = false };
+    struct status_job self = {};
     struct report ignored;
 
     return args->bucket->loses_metadata ||
-        (run_alone(args, &self.job, read_status, &ignored) == DONE && !self.has_status);
+        (run_alone(args, &self.job, read_status, &ignored) == DONE && !*self.setting.status);
 }
 
 struct rewind_job {
     struct job job; /* must be first */
     const char *witness;
     uint64_t at_ns;
+    void (*warn)(const char *text);
 };
 
 static enum outcome
@@ -431,14 +461,26 @@ rewind_bucket(struct job *job)
         job->place->bucket->as_of_ns = self->at_ns;
     versions_fini(&found);
     free(key);
-    return outcome == DONE || versioning_read(job) == VERSIONING_OFF ? DONE : outcome;
+    const struct report failure = job->report;
+
+    if (outcome == DONE || versioning_read(job) == VERSIONING_OFF)
+        return DONE;
+    job->report = failure;
+    if (failure.cause != CAUSE_UNSUPPORTED)
+        return outcome;
+    char *text = memory_print("%s. So only the history that knarr has kept is used", failure.text);
+
+    if (self->warn)
+        self->warn(text);
+    free(text);
+    return DONE;
 }
 
 enum outcome
 s3_rewind(const struct backend_args *args, const char *witness, uint64_t at_ns,
-    struct report *report)
+    void (*warn)(const char *text), struct report *report)
 {
-    struct rewind_job self = { .witness = witness, .at_ns = at_ns };
+    struct rewind_job self = { .witness = witness, .at_ns = at_ns, .warn = warn };
 
     return run_alone(args, &self.job, rewind_bucket, report);
 }

@@ -27,7 +27,8 @@
  *                   s3_uncertain.c   keys that a request without a response may still change
  *                   s3_blocks.c      verifies a piece of an object with block hashes
  *                   s3_sidecar.c     stores the block hashes of a large object
- *                   s3_etag.c        computes ETags; verifies a sequence of pieces with the ETag
+ *                   s3_whole.c       verifies all bytes of an object
+ *                   s3_etag.c        the parts of an upload, and their usual ETag
  *
  * Names in the code:
  *
@@ -88,7 +89,6 @@ struct backend {
     uint64_t opened_ns; /* since the epoch */
     bool is_primary, renews_lease;
     bool is_encrypted;            /* all files are encrypted, by a higher layer */
-    bool may_have_lock;           /* Object Lock */
     struct pool *pool, *own_pool; /* own_pool: the caller has none; else NULL */
     struct job *jobs;
     struct fibers background;
@@ -134,8 +134,8 @@ struct backend {
     struct bytes hiding;  /* the directories with hidden keys, each with a NUL */
     bool refuses_batches; /* of deletions; s3_sweep.c */
     struct recent *recents;
-    struct prefix_count *prefix_counts; /* s3_recent.c */
-    struct etag_check *etag_checks;     /* s3_etag.c */
+    struct prefix_count *prefix_counts;   /* s3_recent.c */
+    struct running_check *running_checks; /* s3_whole.c */
     struct sidecar *sidecars;
     struct job cleanup;
     uint64_t cleaned_ns; /* start of the last cleanup; since the epoch */
@@ -317,7 +317,7 @@ enum outcome s3_lifecycle(struct backend *, struct fiber *, struct lifecycle *, 
 /* ---- s3_read.c, s3_list.c, s3_cleanup.c ---- */
 
 /* The query that asks for a version; NULL for NULL. The caller frees it. */
-char *version_query(const char *version_id);
+char *version_query(const struct backend *, const char *version_id);
 
 /* A lookup is a reading of length 0 that also accepts a directory. */
 enum outcome object_lookup(struct job *, struct reading *);

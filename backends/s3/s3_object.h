@@ -20,18 +20,19 @@ struct task;
 enum { S3_HASH_TEXT_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
 
 void object_hash(const struct change *, char text[S3_HASH_TEXT_BYTES]); /* "" if unknown */
-/* Add the configured headers. Call after adding knarr's headers: see s3_request_header(). */
-void s3_request_configured_headers(const struct backend *, struct s3_request *);
 /* Add the configured class, if the key is for content. A copy does not inherit its class. */
 void object_add_storage_class(const struct backend *, struct s3_request *, const char *key);
-/* Add the metadata headers of a PUT. `part_bytes` 0: the request's body is the whole object. */
-void object_describe(const struct task *, uint64_t part_bytes, struct s3_request *);
+/*
+ * Add the metadata headers of a PUT, and return the time in them. `part_bytes` 0: the request's body
+ * is the whole object.
+ */
+uint64_t object_describe(const struct task *, uint64_t part_bytes, struct s3_request *);
 /*
  * Does the object match this PUT? Then an earlier attempt succeeded, but the response was lost or
  * the process was killed.
  */
 bool object_matches(const struct task *, struct view body, const struct s3_request *head);
-bool multipart_object_matches(const struct task *, const struct s3_request *head, bool has_tag);
+bool multipart_object_matches(const struct task *, const struct s3_request *head, bool is_ours);
 /* False if the object's metadata has another mode or time than the change. */
 bool object_has_mode_and_time(const struct change *, const struct s3_request *head);
 /*
@@ -104,13 +105,11 @@ void blocks_free(struct blocks **);
 
 void blocks_describe(struct s3_request *); /* adds the body's block hashes, or "beside" */
 /*
- * Verify bytes read from an object of `size` bytes. Only the whole object or whole blocks can be
- * verified. The job may send a request for the hashes, so the response must come from
- * s3_take_response().
+ * Verify bytes read from an object of `size` bytes. Only whole blocks can be verified. The job may
+ * send a request for the hashes, so the response must come from s3_take_response().
  */
-enum piece_check object_verify(struct job *, const struct s3_request *, uint64_t size,
+enum piece_check blocks_verify(struct job *, const struct s3_request *, uint64_t size,
     uint64_t offset, struct view bytes);
-bool object_is_intact(const struct s3_request *, struct view all);
 
 /* ---- s3_sidecar.c: a second object, for block hashes that exceed the metadata ---- */
 
@@ -122,20 +121,27 @@ void sidecar_copy(struct job *, const struct copy *, const char *tag); /* `tag`:
 void sidecars_free(struct backend *);
 #define SIDECAR_SUFFIX "-blocks" /* suffix of the key, see record_key() */
 
-/* ---- s3_etag.c ---- */
+/* ---- s3_whole.c: checks of all bytes of an object ---- */
+
+#define S3_HASH_LABEL "x-amz-meta-sha256"
+
+/* `shows_damage` is as in a reading. */
+enum piece_check object_verify_whole(struct job *, const struct s3_request *response, struct view,
+    bool shows_damage);
+/* Note whether the service's ETags are MD5s. `md5` is that of the object's right bytes. */
+void object_learn_tags(const struct s3_request *response, const char *md5);
 
 /*
- * If all pieces of an object are read in order, the pieces are compared with the ETag. After a
- * mismatch, the last piece ends with CONFLICT, RETRY.
+ * If all pieces of an object are read in order, the last one completes a check of the whole. Earlier
+ * pieces of such a check count as intact.
  */
-void etag_check_begin(struct backend *, const char *key, const struct s3_request *,
-    const struct entry *);
-enum outcome etag_check_add(struct backend *, const char *key, const struct reading *,
-    struct report *);
-void etag_checks_free(struct backend *);
+void running_check_begin(const struct s3_request *response, const struct reading *first);
+enum piece_check running_check_add(struct backend *, const char *key, const struct reading *);
+void running_checks_free(struct backend *);
+
+/* ---- s3_etag.c ---- */
 
 uint64_t s3_part_bytes(const struct bucket *, uint64_t size); /* a smaller file has no parts */
-uint64_t object_part_bytes(const struct s3_request *);        /* of a multipart object; else 0 */
 
 /* Compute an object's ETag from the ETags of the parts. False if these are not MD5 hashes. */
 bool s3_whole_tag(char (*tags)[S3_TAG_BYTES], unsigned count, char tag[S3_TAG_BYTES]);

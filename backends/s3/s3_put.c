@@ -181,15 +181,17 @@ s3_finish(struct backend *self, struct upload *upload, struct report *report)
 
 /*
  * Free the draft, and abort an upload that the caller has abandoned. After a failed request or a
- * stop, the next attempt resumes the upload.
+ * stop, the next attempt resumes the upload, if it can know the file by its name and its time.
  */
 void
 s3_drop(struct backend *self, struct draft *draft)
 {
+    const struct change *change = draft->task.change;
+    const bool is_stage = self->is_primary && path_is_internal(view_of(change->path));
+    const bool may_resume = draft->outcome != DONE && change->mtime_ns != 0 && !is_stage;
     const bool is_abandoned =
-        draft->outcome == DONE && !draft->task.is_stored && !job_is_cancelled(&draft->task.job);
+        !may_resume && !draft->task.is_stored && !job_is_cancelled(&draft->task.job);
 
-    (void) self;
     fibers_cancel(&draft->parts);
     if (is_abandoned)
         multipart_abort(&draft->multipart);

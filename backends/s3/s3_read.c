@@ -56,15 +56,18 @@ describe(const struct s3_request *response, struct reading *reading)
 }
 
 char *
-version_query(const char *version_id)
+version_query(const struct backend *self, const char *version_id)
 {
-    return version_id ? query_of("versionId", version_id, (char *) NULL) : NULL;
+    const char *name = self->bucket->has_generations ? "generation" : "versionId";
+
+    return version_id ? query_of(name, version_id, (char *) NULL) : NULL;
 }
 
 static enum outcome
 head(struct job *job, const char *key, const char *version_id, struct reading *reading)
 {
-    const enum outcome outcome = s3_send_query(job, HTTP_HEAD, key, version_query(version_id));
+    const enum outcome outcome =
+        s3_send_query(job, HTTP_HEAD, key, version_query(job->place, version_id));
 
     if (outcome != DONE)
         return outcome;
@@ -173,6 +176,12 @@ object_lookup(struct job *job, struct reading *reading)
 
 /* ---- fetching a piece ----------------------------------------------------------------------- */
 
+static bool
+is_header(const struct reading *reading)
+{
+    return reading->offset == 0 && reading->length <= CIPHER_HEADER;
+}
+
 /*
  * Return true if the read needs whole blocks for its verification. An encrypted file verifies
  * itself. If only a higher layer knows about the encryption, a read of the header is recognised by
@@ -181,7 +190,7 @@ object_lookup(struct job *job, struct reading *reading)
 static bool
 is_for_blocks(const struct backend *self, const struct reading *reading)
 {
-    return !self->is_encrypted && (reading->offset > 0 || reading->length > CIPHER_HEADER);
+    return !self->is_encrypted && !is_header(reading);
 }
 
 static void
@@ -224,7 +233,7 @@ fetch(const struct piece *piece)
 {
     struct s3_request *request = s3_next_request(piece->job);
 
-    request->query = version_query(piece->version_id);
+    request->query = version_query(request->place, piece->version_id);
     request->http.into = piece->into;
     request->http.capacity = piece->capacity;
     request->http.takes_start = piece->from == 0;
@@ -255,18 +264,29 @@ has_predecessor(const struct job *job)
     return false;
 }
 
-/* Add a piece without block hashes to the running ETag, in the order of the pieces (s3_etag.c). */
+/*
+ * Add a piece without block hashes to the check of the whole object, in the order of the pieces.
+ * After a mismatch, the last piece fails as if the file had been replaced, and the reader starts again.
+ */
 static enum outcome
-add_to_etag_check(struct piece *piece, const struct s3_request *response)
+add_to_running_check(struct piece *piece, const struct s3_request *response)
 {
     struct job *job = piece->job;
+    struct reading *reading = piece->reading;
 
-    if (piece->reading->offset == 0)
-        etag_check_begin(job->place, piece->key, response, &piece->reading->entry);
+    if (reading->offset == 0)
+        running_check_begin(response, reading);
     while (has_predecessor(job))
         if (job_wait(job, NO_DEADLINE) != DONE)
             return RETRY;
-    return etag_check_add(job->place, piece->key, piece->reading, &job->report);
+    const enum piece_check check = running_check_add(job->place, piece->key, reading);
+
+    reading->is_unchecked = check == PIECE_UNCHECKED && !is_header(reading);
+    if (check != PIECE_DAMAGED)
+        return DONE;
+    return report_set(&job->report, RETRY, CAUSE_CONFLICT,
+        "%s: the bytes received for %.200s differ from those that were stored; read it again",
+        job->place->name, piece->key);
 }
 
 /* Give the caller the wanted part of the received bytes. */
@@ -308,10 +328,15 @@ verify(struct piece *piece, const struct s3_request *response)
     if (reading->if_version && reading->if_version != reading->entry.version)
         return reject(piece, CAUSE_CONFLICT, "", "was replaced while it was read");
     hand_over(piece, received.length);
-    check = object_verify(piece->job, response, size, piece->from, received);
+    reading->is_unchecked = false;
+    check = piece->from == 0 && received.length == size
+        ? object_verify_whole(piece->job, response, received, reading->shows_damage)
+        : PIECE_UNCHECKED;
+    if (check == PIECE_UNCHECKED)
+        check = blocks_verify(piece->job, response, size, piece->from, received);
     if (check == PIECE_DAMAGED)
         return reject(piece, CAUSE_DAMAGED, "the download of ", "does not match its checksum");
-    return check == PIECE_INTACT ? DONE : add_to_etag_check(piece, response);
+    return check == PIECE_INTACT ? DONE : add_to_running_check(piece, response);
 }
 
 /* ---- read ----------------------------------------------------------------------------------- */

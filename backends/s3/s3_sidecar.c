@@ -177,6 +177,15 @@ length_of(uint64_t size)
     return blocks <= S3_BLOCKS_MAX ? (size_t) blocks * S3_BLOCK_DIGITS : 0;
 }
 
+/* Return true unless there is a sign of damage. Wrong hashes would keep a right object from us. */
+static bool
+is_usable(struct job *job, struct view content)
+{
+    const enum piece_check check = object_verify_whole(job, &job->request, content, true);
+
+    return check == PIECE_INTACT || (check == PIECE_UNCHECKED && !object_tag_is_md5(&job->request));
+}
+
 /* Download the hashes into a new entry, which no other job evicts meanwhile. */
 static struct sidecar *
 fetch(struct job *job, const char *key, const char *tag, size_t length)
@@ -192,7 +201,7 @@ fetch(struct job *job, const char *key, const char *tag, size_t length)
     sidecar->is_loading = true;
     if (s3_send(job, HTTP_GET, name) == DONE && request->http.got == capacity &&
         memcmp(content, start, strlen(start)) == 0 &&
-        object_is_intact(request, (struct view){ content, capacity })) {
+        is_usable(job, (struct view){ content, capacity })) {
         sidecar->hashes = memory_copy(content + strlen(start), length);
     } else {
         sidecar->length = 0;

@@ -307,6 +307,22 @@ ends_resumption(enum cause cause)
         cause == CAUSE_INVALID_ARGUMENT || cause == CAUSE_PERMISSION_DENIED;
 }
 
+/* Create the upload and its record. Without the record, no later attempt could find the upload. */
+static enum outcome
+create(struct job *job, struct multipart *upload, const char *version)
+{
+    const struct task *task = upload->task;
+    enum outcome outcome;
+
+    upload->mtime_ns = object_describe(task, upload->part_bytes, s3_next_request(job));
+    outcome = upload_create(job, task->key, upload->id);
+    if (outcome == DONE)
+        outcome = upload_record_write(job, upload->record_key, version, upload->id, task->key);
+    if (outcome != DONE && !job_is_cancelled(job))
+        multipart_abort(upload);
+    return outcome;
+}
+
 enum outcome
 multipart_begin(struct job *job, struct multipart *upload)
 {
@@ -315,6 +331,7 @@ multipart_begin(struct job *job, struct multipart *upload)
     enum outcome outcome;
     bool has_record;
 
+    upload->mtime_ns = task->change->mtime_ns;
     print_version(upload, version);
     upload->record_key = record_key(job->place, task->key, "");
     outcome = find_upload(job, upload, version);
@@ -331,13 +348,7 @@ multipart_begin(struct job *job, struct multipart *upload)
         (has_record || task->change->only_creates ||
             mtime_is_before(task->change->mtime_ns, job->place->opened_ns)))
         outcome = check_earlier_upload(job, upload, has_record);
-    if (outcome != DONE || upload->exists)
-        return outcome;
-    object_describe(task, upload->part_bytes, s3_next_request(job));
-    outcome = upload_create(job, task->key, upload->id);
-    return outcome == DONE
-        ? upload_record_write(job, upload->record_key, version, upload->id, task->key)
-        : outcome;
+    return outcome != DONE || upload->exists ? outcome : create(job, upload, version);
 }
 
 /* ---- sending -------------------------------------------------------------------------------- */
@@ -393,7 +404,6 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
     request->query = query_of("partNumber", text, "uploadId", upload->id, (char *) NULL);
     request->body = bytes;
     request->http.pace = job->place->pace;
-    request->sends_md5 = upload->task->change->etag != NULL;
     s3_request_unsigned_body(request);
     outcome = s3_send(job, HTTP_PUT, upload->task->key);
     if (outcome != DONE)
@@ -404,6 +414,16 @@ multipart_send(struct job *job, struct multipart *upload, unsigned number, struc
 }
 
 /* ---- ending --------------------------------------------------------------------------------- */
+
+/* Compare an object with what we have sent, because the caller may have known no size or no time. */
+static bool
+has_size_and_time(const struct multipart *upload, const struct s3_request *head)
+{
+    struct entry entry;
+
+    object_entry(head, &entry);
+    return entry.size == upload->size && entry.mtime_ns == upload->mtime_ns;
+}
 
 /*
  * Find out if the upload is complete. The response to an earlier completion may have been lost. If
@@ -419,9 +439,10 @@ check_completion(struct job *job, struct multipart *upload, bool has_upload)
                is_same = is_known && version_of(upload->tag) == version_of(whole);
     const bool has_object = outcome == DONE && *upload->tag;
     const bool has_other_parts = has_upload && is_known && !is_same;
+    const bool is_ours = is_same || (has_object && has_size_and_time(upload, &job->request));
 
     upload->exists = has_object && !has_other_parts &&
-        multipart_object_matches(upload->task, &job->request, is_same);
+        multipart_object_matches(upload->task, &job->request, is_ours);
     return outcome;
 }
 
@@ -493,6 +514,7 @@ multipart_abort(struct multipart *upload)
     s3_delete_in_background(self, upload->task->key,
         query_of("uploadId", upload->id, (char *) NULL));
     s3_delete_in_background(self, upload->record_key, NULL);
+    *upload->id = '\0';
 }
 
 void

@@ -80,6 +80,7 @@ struct multipart {
     bool is_encrypted; /* the content is encrypted, even if the place has no keys */
 
     char id[UPLOAD_ID_BYTES]; /* "": none */
+    uint64_t mtime_ns;        /* in the metadata */
     char *record_key;
     struct parts parts;
     unsigned part_count;          /* of multipart_add() */

@@ -30,7 +30,6 @@ send_object(struct task *task)
 
     request->body = task->body;
     request->http.pace = strcmp(task->change->path, PLACE_MARKER) != 0 ? self->pace : NULL;
-    request->sends_md5 = task->change->etag != NULL;
     job_compute(&task->job, task->body.length, describe, task);
     tag_add_condition(self, task->key, request);
     return s3_send(&task->job, HTTP_PUT, task->key);

@@ -21,6 +21,9 @@ enum bucket_marker { MARKER_NONE, MARKER_EMPTY, MARKER_NONEMPTY };
 /* Where a request names the bucket: HOST/BUCKET/KEY, or BUCKET.HOST/KEY. */
 enum bucket_style { STYLE_UNKNOWN, STYLE_PATH, STYLE_HOST };
 
+/* What an ETag of 32 digits is at the service. One exception makes them all opaque. */
+enum bucket_tags { TAGS_UNKNOWN, TAGS_MD5, TAGS_OPAQUE };
+
 struct bucket {
     char *name, *region;
     char *server; /* "https://s3.example.com:9000" */
@@ -47,6 +50,8 @@ struct bucket {
     atomic_uint retry_budget_spent;
     atomic_bool limits_metadata;           /* the service has answered MetadataTooLarge */
     _Atomic enum bucket_style found_style; /* that the service has accepted */
+    _Atomic enum bucket_tags found_tags;
+    atomic_bool has_generations; /* the service names and lists versions as Google does */
     /* The escaping that the place's ID file names; or NULL. */
     _Atomic(char *) found_escaped;
     _Atomic uint64_t received_ms; /* when the service last sent a byte, as clock_ms() */

@@ -32,10 +32,11 @@ from services import Service
 HABITS = {
     "opaque_etags": "every ETag has the usual form, but is no hash of the bytes",
     "own_multipart_etags": "only the ETag of an upload in parts does not follow Amazon's formula (Alibaba, Tencent)",
-    "unpacks": "an object labelled as gzip is sent unpacked and without a length, unless the request accepts gzip. "
-               "If it does, any other object is sent packed (Cloudflare R2; with `google`, as Google does it)",
+    "unpacks": "an object labelled as gzip is sent unpacked and without a length, unless it has no-transform "
+               "or the request accepts gzip. In the latter case, any other object is sent packed (Cloudflare R2; with `google`, as Google does it)",
     "object_lock": "a default retention, so an upload without a checksum gets 400 (Amazon). Implies `versioned`",
     "versioned": "the bucket keeps versions",
+    "limits_versions": "an object may have 1,000 versions, or else `max_versions` (Scaleway). Implies `versioned`",
     "google": "versions are generations, listed oldest first and without delete markers; conditions on writes have no effect",
     "wants_header": "a policy denies each new object whose request lacks WANTED_HEADER",
     "no_part_copy": "UploadPartCopy is refused (Google)",
@@ -136,7 +137,8 @@ class Hosted(Service):
     def __init__(self, *habits):
         if unknown := set(habits) - set(HABITS):
             raise ValueError(f"no such habits: {unknown}")
-        self.habits, self.max_versions, self.rules, self.refuse = set(habits), None, None, lambda request: None
+        self.habits, self.rules, self.refuse = set(habits), None, lambda request: None
+        self.max_versions = 1000 if "limits_versions" in habits else None
         self.history, self.uploads, self.requests = {}, {}, []
         self.numbers, self.lock = itertools.count(1000), threading.RLock()
 
@@ -148,6 +150,10 @@ class Hosted(Service):
     def kill(self):
         self.server.shutdown()
         self.server.server_close()
+
+    def environment(self):
+        header = {"KNARR_S3_HEADER": WANTED_HEADER[0], "KNARR_S3_VALUE": WANTED_HEADER[1]} if "wants_header" in self.habits else {}
+        return {**super().environment(), **header}
 
     def answer(self, request):
         """Return the status, the headers and the body."""
@@ -175,7 +181,7 @@ class Hosted(Service):
 
     @property
     def is_versioned(self):
-        return bool(self.habits & {"versioned", "object_lock"})
+        return bool(self.habits & {"versioned", "object_lock", "limits_versions"})
 
     def find(self, key, version_id=None):
         versions = [version for version in self.history.get(key, ()) if version_id in (None, version.id)]
@@ -262,11 +268,13 @@ class Hosted(Service):
     def transcode(self, request, data, headers):
         """Return the bytes if they are sent without a length, and whatever the range; else None. Edit the headers."""
         is_packed, accepts_packed = headers.get("content-encoding") == "gzip", "gzip" in request.headers.get("accept-encoding", "")
-        if is_packed and not accepts_packed:
+        if is_packed and not accepts_packed and "no-transform" not in headers.get("cache-control", ""):
             del headers["content-encoding"]
             headers["ETag"] = "W/" + headers["ETag"]
             return gzip.decompress(data)
         if "google" in self.habits:
+            if "accept-encoding" in request.headers["authorization"]:  # a proxy has changed that header
+                raise Refusal(403, "SignatureDoesNotMatch")
             return data if is_packed and len(data) > GOOGLE_LENGTH_MAX and "range" not in request.headers else None
         if accepts_packed and not is_packed:
             headers.update({"content-encoding": "gzip", "ETag": "W/" + headers["ETag"]})

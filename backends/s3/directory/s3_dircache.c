@@ -462,5 +462,4 @@ directory_describe(const struct backend *self, struct s3_request *request, uint3
     s3_request_header(request, "x-amz-meta-knarr-id", "%016" PRIx64, id | 1);
     if (mode)
         s3_request_header(request, "x-amz-meta-mode", "%u", 040000 | mode);
-    s3_request_configured_headers(self, request);
 }

@@ -18,6 +18,7 @@ struct page {
     char key[3 * KEY_MAX + 1], id[ID_BYTES];
     char next_key[3 * KEY_MAX + 1], next_id[ID_BYTES];
     bool is_listing, is_encoded, has_more;
+    bool is_other_listing; /* a ListBucketResult */
 };
 
 static uint64_t
@@ -51,6 +52,8 @@ on_field(struct page *page, const char *name, const char *text)
         snprintf(page->id, sizeof page->id, "%s", text);
     else if (strcmp(name, "LastModified") == 0)
         page->now.listed.mtime_ns = exact_time(text);
+    else if (strcmp(name, "DeletedTime") == 0 && *text)
+        page->now.ended_ns = exact_time(text);
     else if (strcmp(name, "Size") == 0)
         page->now.listed.size = strtoull(text, NULL, 10);
     else if (strcmp(name, "ETag") == 0)
@@ -71,6 +74,7 @@ on_element(void *context, const char *path, char *text)
     struct page *page = context;
 
     page->is_listing = strcmp(path, RESULT) == 0;
+    page->is_other_listing = strcmp(path, "ListBucketResult") == 0;
     page->now.is_removal = strcmp(path, RESULT "/DeleteMarker") == 0;
     page->now.listed.is_prefix = strcmp(path, RESULT "/CommonPrefixes/Prefix") == 0;
     if (page->now.listed.is_prefix)
@@ -137,6 +141,8 @@ by_key_then_newest(const void *one, const void *other)
         return order;
     if (a->listed.mtime_ns != b->listed.mtime_ns)
         return a->listed.mtime_ns > b->listed.mtime_ns ? -1 : 1;
+    if (a->generation != b->generation)
+        return a->generation > b->generation ? -1 : 1;
     return a->number < b->number ? -1 : a->number > b->number;
 }
 
@@ -157,26 +163,49 @@ is_valid(const struct page *page, const char *start)
     return page->is_listing && !is_stuck && page->number <= PAGES_MAX;
 }
 
+static enum outcome
+fetch_page(struct job *job, const char *prefix, const char *max_keys, const struct page *before,
+    struct page *page)
+{
+    struct s3_request *request = s3_next_request(job);
+
+    request->query = query_of("delimiter", "/", "encoding-type", "url", "key-marker",
+        *before->next_key ? before->next_key : NULL, "max-keys", max_keys, "prefix", prefix,
+        "version-id-marker", *before->next_id ? before->next_id : NULL, "versions", "",
+        (char *) NULL);
+    if (job->place->bucket->has_generations)
+        s3_request_header(request, "x-amz-interop-list-objects-format", "enabled");
+    const enum outcome outcome = s3_send(job, HTTP_GET, NULL);
+
+    *page = (struct page){ .at = NULL };
+    if (outcome == DONE && !xml_read(s3_response_body(request), on_element, page))
+        page->is_listing = false;
+    return outcome;
+}
+
 /* Replace the page by the next page; a zeroed page by the first page. */
 static enum outcome
 next_page(struct job *job, const char *prefix, enum past_scope scope, struct page *page)
 {
+    const struct page before = *page;
     const size_t number = page->number + 1;
+    const char *max_keys = scope == ONE_KEY && number == 1 ? VERSIONS_OF_ONE : NULL;
     char *start = print_next(page);
-    enum outcome outcome = s3_send_query(job, HTTP_GET, NULL,
-        query_of("delimiter", "/", "encoding-type", "url", "key-marker",
-            *page->next_key ? page->next_key : NULL, "max-keys",
-            scope == ONE_KEY && number == 1 ? VERSIONS_OF_ONE : NULL, "prefix", prefix,
-            "version-id-marker", *page->next_id ? page->next_id : NULL, "versions", "",
-            (char *) NULL));
+    enum outcome outcome = fetch_page(job, prefix, max_keys, &before, page);
 
-    *page = (struct page){ .at = NULL };
-    if (outcome == DONE && !xml_read(s3_response_body(&job->request), on_element, page))
-        page->is_listing = false;
+    if (page->is_other_listing) {
+        job->place->bucket->has_generations = true;
+        outcome = fetch_page(job, prefix, max_keys, &before, page);
+    }
     decode_keys(page);
     if (page->has_more && !*page->next_key && page->count > 0)
         supply_next_key(page);
     page->number = number;
+    if (page->is_other_listing) {
+        job->place->bucket->has_generations = false;
+        outcome = report_set(&job->report, REFUSED, CAUSE_UNSUPPORTED,
+            "%s: the service lists versions in a form that knarr does not know", job->place->name);
+    }
     if (outcome == DONE && !is_valid(page, start))
         outcome = report_set(&job->report, RETRY, CAUSE_DAMAGED,
             "%s: the service gives no complete list of the versions of %.200s", job->place->name,
@@ -188,7 +217,7 @@ next_page(struct job *job, const char *prefix, enum past_scope scope, struct pag
 /* Move the page's wanted versions to `versions`, and free the rest. */
 static void
 take_candidates(struct versions *versions, struct page *page, const char *prefix,
-    enum past_scope scope)
+    enum past_scope scope, bool has_generations)
 {
     const size_t length = strlen(prefix);
 
@@ -199,6 +228,7 @@ take_candidates(struct versions *versions, struct page *page, const char *prefix
         const char *key = version->listed.key;
 
         version->number = versions->count;
+        version->generation = has_generations ? strtoull(version->id, NULL, 10) : 0;
         if (strncmp(key, prefix, length) == 0 && (scope != ONE_KEY || !key[length]))
             versions->at[versions->count++] = *version;
         else
@@ -224,6 +254,7 @@ reduce(struct versions *versions, uint64_t at_ns, const char *open_key)
         const bool has_older =
             i + 1 < versions->count && strcmp(version[1].listed.key, version->listed.key) == 0;
 
+        version->is_removal |= version->ended_ns > 0 && version->ended_ns <= at_ns;
         is_decided = has_older && (is_decided || counts);
         version->number = remaining;
         if (counts && (!version->is_removal || strcmp(version->listed.key, open_key) == 0))
@@ -245,9 +276,12 @@ versions_find(struct job *job, const char *key, enum past_scope scope, uint64_t 
     *versions = (struct versions){ NULL, 0 };
     do {
         outcome = next_page(job, key, scope, &page);
-        take_candidates(versions, &page, key, scope);
+        const bool is_oldest_first = job->place->bucket->has_generations;
+
+        take_candidates(versions, &page, key, scope, is_oldest_first);
         reduce(versions, at_ns, page.next_key);
-        is_answered = scope == ONE_KEY && (versions->count > 0 || strcmp(page.next_key, key) != 0);
+        is_answered = scope == ONE_KEY &&
+            ((versions->count > 0 && !is_oldest_first) || strcmp(page.next_key, key) != 0);
         if (versions->count > OBJECTS_MAX)
             outcome = report_set(&job->report, REFUSED, CAUSE_TOO_LARGE,
                 "%s: %.200s had more than %d names", job->place->name, key, OBJECTS_MAX);

@@ -9,7 +9,11 @@
  * neither destroy a version nor backdate one. The object of a key at a time is the last version up
  * to that time by the service's clock, unless that version is a delete marker.
  *
- * Source: Amazon S3 API Reference, ListObjectVersions.
+ * Google answers with a ListBucketResult, unless a header asks for Amazon's form. Even then, the
+ * oldest version comes first, and it has a DeletedTime in place of a delete marker. Its id is a
+ * *generation*.
+ *
+ * Sources: Amazon S3 API Reference, ListObjectVersions; Cloud Storage XML API, List objects.
  */
 
 #include "backends/s3/directory/s3_listed.h"
@@ -18,6 +22,7 @@ struct version {
     struct listed listed; /* mtime_ns: when the service got the version */
     char *id;
     bool is_removal;
+    uint64_t ended_ns, generation; /* at Google; or 0 */
     size_t number; /* position in the listing; of equal times, the first is the newest */
 };
 
@@ -32,7 +37,10 @@ enum past_scope {
     ONE_DIRECTORY, /* also gives subdirectories that had no object at that time */
 };
 
-/* Find the objects of that time. Call versions_fini() also after a failure. */
+/*
+ * Find the objects of that time. UNSUPPORTED: the service lists versions in an unknown form, or not
+ * at all. Call versions_fini() also after a failure.
+ */
 enum outcome versions_find(struct job *, const char *key, enum past_scope, uint64_t at_ns,
     struct versions *);
 void versions_fini(struct versions *);

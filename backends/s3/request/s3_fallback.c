@@ -11,8 +11,11 @@
  *     an unsigned body               the same with a signature  we sign all further bodies
  *     a HEAD, which gives no reason  a GET of the first byte    its headers are the answer
  *     one key                        a GET of another key       the credentials are not at fault
+ *     one key, with 400              a LIST                     without an object, it is the name
  *     a read or a DELETE, with 403   a LIST                     it shows whether the object exists
  *     the creation of an object      the same for another key   the name is at fault
+ *
+ * We also repeat a read that the service has answered with an unpacked object.
  */
 #include "backends/s3/s3_internal.h"
 
@@ -181,7 +184,6 @@ s3_request_unsigned_body(struct s3_request *request)
     if (self->refuses_unsigned || !view_begins(view_of(self->bucket->server), "https:"))
         return;
     strcpy(request->hash, SIGV4_UNSIGNED);
-    request->sends_md5 = true;
 }
 
 /*
@@ -214,6 +216,35 @@ try_signed(struct job *job, enum outcome outcome)
     outcome = s3_repeat(job);
     job->place->refuses_unsigned |= outcome == DONE;
     return outcome;
+}
+
+/* ---- packed objects ------------------------------------------------------------------------- */
+
+/*
+ * Return true if the service may have unpacked an object that is labelled with a Content-Encoding.
+ * It then ignores the range, and does not know the length. We cannot always accept an encoding,
+ * because Cloudflare would pack the other objects.
+ */
+static bool
+is_unpacked(const struct s3_request *request)
+{
+    const struct http_call *http = &request->http;
+    const char *stored = http_header(http, "x-goog-stored-content-encoding");
+
+    if (http->status != 200 || !request->key || !s3_request_is_read(request) ||
+        (request->query && strstr(request->query, "uploadId=")) ||
+        http_header(http, "Content-Encoding"))
+        return false;
+    return stored ? strcmp(stored, "identity") != 0 : !http_header(http, "Content-Length");
+}
+
+static enum outcome
+try_packed(struct job *job, enum outcome outcome)
+{
+    if (!is_unpacked(&job->request) || job_is_cancelled(job))
+        return outcome;
+    job->request.accepts_encoding = true;
+    return s3_repeat(job);
 }
 
 /* ---- one key -------------------------------------------------------------------------------- */
@@ -282,22 +313,11 @@ blame_name(struct job *job)
 }
 
 /*
- * Return true if the service can have no such key. Callers take that for "no such object", so the
- * key must fail a second time, after the marker has shown that our credentials work.
+ * Return true if a listing shows that the job's key has no object, or if the service refuses even the
+ * listing with the status `of_bad_name`, unless that is 0.
  */
 static bool
-is_invalid_key(struct job *job)
-{
-    const struct s3_request *request = &job->request;
-    const int status = request->http.status;
-
-    return request->key && (status == 400 || status == 414) && !refusal_has_known_code(request) &&
-        serves_other_keys(job) && status_of_get(job, request->key) == status;
-}
-
-/* Return true if a listing shows that the job's key has no object. */
-static bool
-is_unlisted(struct job *job)
+is_unlisted(struct job *job, int of_bad_name)
 {
     const char *key = job->request.key;
     struct job probe = { 0 };
@@ -307,10 +327,33 @@ is_unlisted(struct job *job)
     job_init(&probe, job->place, job->waiter.fiber);
     is_absent = list_first(&probe, key, false, &page) &&
         (!page.key || (view_begins(view_of(page.key), key) && strcmp(page.key, key) != 0));
+    is_absent |= of_bad_name != 0 && probe.request.http.status == of_bad_name;
     job_fini(&probe, DONE, NULL);
     free(page.bucket);
     free(page.key);
     return is_absent;
+}
+
+static bool
+is_unknown_refusal(const struct s3_request *request)
+{
+    const int status = request->http.status;
+
+    return request->key && (status == 400 || status == 414) && !refusal_has_known_code(request);
+}
+
+/*
+ * Return true if the service can have no such key. Callers take that for "no such object", so the
+ * key must fail a second time, after the marker has shown that our credentials work. And no listing
+ * may show it: Amazon also answers 400 for an object whose KMS key is disabled.
+ */
+static bool
+is_invalid_key(struct job *job)
+{
+    const int status = job->request.http.status;
+
+    return serves_other_keys(job) && status_of_get(job, job->request.key) == status &&
+        is_unlisted(job, status);
 }
 
 /* Return true if the job's key has no object. A denial alone may hide one. */
@@ -321,7 +364,7 @@ has_no_object(struct job *job)
     const int status =
         s3_request_is_read(request) ? request->http.status : status_of_get(job, request->key);
 
-    return status == 404 || (status == 403 && is_unlisted(job));
+    return status == 404 || (status == 403 && is_unlisted(job, 0));
 }
 
 /*
@@ -361,11 +404,8 @@ takes_other_name(struct job *job)
 static bool
 creates_object(const struct s3_request *request)
 {
-    for (size_t i = 0; i < request->header_count; i++)
-        if (strcmp(request->headers[i].name, "x-amz-copy-source") == 0)
-            return false; /* the source may be at fault, and an upload follows anyway */
-    return request->query ? request->method == HTTP_POST && strcmp(request->query, "uploads=") == 0
-                          : request->method == HTTP_PUT;
+    /* The source of a copy may be at fault, and an upload follows anyway. */
+    return s3_request_creates(request) && !s3_request_is_copy(request);
 }
 
 /* Return true if the service has refused a backup's file, and we cannot tell why from the answer. */
@@ -431,12 +471,18 @@ fallback_run(struct job *job, enum outcome outcome)
         outcome = try_without_condition(job, outcome);
     if (strcmp(request->hash, SIGV4_UNSIGNED) == 0)
         outcome = try_signed(job, outcome);
+    outcome = try_packed(job, outcome);
     if (outcome == DONE || job->report.cause == CAUSE_CONFIG)
         return outcome;
     if (request->method == HTTP_HEAD && (*status == 400 || *status == 403))
-        outcome = try_get(job);
-    if (outcome != DONE && is_invalid_key(job))
+        outcome = try_packed(job, try_get(job));
+    if (outcome != DONE && is_unknown_refusal(request) && is_invalid_key(job))
         return blame_name(job);
+    if (outcome == REFUSED && is_unknown_refusal(request) && s3_request_is_read(request) &&
+        !request->query) { /* we have sent no argument, so the fault is not the client's */
+        job->report.cause = CAUSE_CONFIG;
+        return outcome;
+    }
     if (outcome != DONE && may_be_name(job))
         outcome = check_name(job, outcome);
     if (outcome == RETRY && *status == 403)

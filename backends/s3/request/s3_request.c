@@ -70,6 +70,41 @@ s3_request_drop_header(struct s3_request *request, const char *name)
         }
 }
 
+const char *
+s3_request_value(const struct s3_request *request, const char *name)
+{
+    for (size_t i = 0; i < request->header_count; i++)
+        if (strcmp(request->headers[i].name, name) == 0)
+            return request->headers[i].value;
+    return NULL;
+}
+
+/* Google and Cloudflare unpack an object with a Content-Encoding when they send it, unless told so. */
+static void
+forbid_unpacking(struct s3_request *request)
+{
+    const char *control = s3_request_value(request, "cache-control");
+
+    if (!s3_request_value(request, "content-encoding") ||
+        (control && strstr(control, "no-transform")))
+        return;
+    char *more = memory_print("%s%sno-transform", control ? control : "", control ? ", " : "");
+
+    s3_request_drop_header(request, "cache-control");
+    s3_request_header(request, "cache-control", "%s", more);
+    free(more);
+}
+
+/* Add what every new object needs, even knarr's own: a policy may demand a configured header. */
+static void
+add_headers_of_creation(struct s3_request *request)
+{
+    for (char *const *header = request->place->bucket->headers; header && *header; header += 2)
+        if (strcmp(header[0], STORAGE_CLASS_HEADER) != 0)
+            s3_request_header(request, header[0], "%s", header[1]);
+    forbid_unpacking(request);
+}
+
 static void
 forget_try(struct s3_request *request)
 {
@@ -161,10 +196,13 @@ write_request(struct backend *self, struct s3_request *request)
     request->skew_s = self->skew_s;
     s3_request_header(request, "host", "%s", host);
     sign_headers(self, request, &signing, identity->session_token);
-    request->lines = memory_new((request->header_count + 1) * sizeof *request->lines);
+    request->lines = memory_new((request->header_count + 2) * sizeof *request->lines);
     for (size_t i = 0; i < request->header_count; i++)
         request->lines[i] =
             memory_print("%s: %s", request->headers[i].name, request->headers[i].value);
+    if (request->accepts_encoding) /* unsigned, because Google changes it before the check */
+        request->lines[request->header_count] =
+            memory_print("accept-encoding: gzip, br, zstd, deflate");
     request->url =
         memory_print("%s://%s%s%s%s", scheme, host, path, *signing.query ? "?" : "", signing.query);
     request->http.method = request->method;
@@ -392,13 +430,12 @@ s3_repeat(struct job *job)
 
 /*
  * Return true if the request needs the MD5 of its body. Services require the MD5 for a batch delete,
- * even with other checksums. Amazon also requires the MD5 for each PUT in a bucket with Object Lock.
+ * even with other checksums. Amazon also requires the MD5 for each upload to a bucket with Object Lock.
  */
 static bool
 needs_md5(const struct s3_request *request)
 {
-    return request->sends_md5 || request->tree ||
-        (request->method == HTTP_PUT && request->place->may_have_lock);
+    return request->tree || (request->method == HTTP_PUT && !s3_request_is_copy(request));
 }
 
 static void
@@ -431,6 +468,8 @@ s3_send_plain(struct job *job, enum http_method method, const char *key)
 
     request->method = method;
     request->key = key ? memory_copy(key, strlen(key)) : NULL;
+    if (s3_request_creates(request))
+        add_headers_of_creation(request);
     job_compute(job, *request->hash && !needs_md5(request) ? 0 : request->body.length, hash_body,
         request);
     return s3_repeat(job);
@@ -443,6 +482,8 @@ s3_send(struct job *job, enum http_method method, const char *key)
 
     if (outcome != DONE)
         uncertain_after_failure(job->place, &job->request);
+    else if (s3_request_creates(&job->request) && *job->request.md5)
+        object_learn_tags(&job->request, job->request.md5);
     return outcome;
 }
 
@@ -524,7 +565,11 @@ s3_send_delete(struct job *job, const char *key)
 enum outcome
 s3_send_put(struct job *job, const char *key, struct view body)
 {
-    s3_next_request(job)->body = body;
+    struct s3_request *request = s3_next_request(job);
+
+    request->body = body;
+    sigv4_hash(body, request->hash);
+    s3_request_header(request, S3_HASH_LABEL, "%s", request->hash);
     return s3_send(job, HTTP_PUT, key);
 }
 

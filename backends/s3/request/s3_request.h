@@ -33,13 +33,13 @@ struct s3_request {
     /* The XML element that confirms success in a 2xx response. NULL: a PUT needs an ETag header. */
     const char *success_element; /* may have a wildcard */
     const char *tree;            /* of a batch delete: the prefix of all keys */
-    bool sends_md5;       /* so that the service verifies the body; see s3_body_is_verified() */
-    bool makes_directory; /* creates a directory, which concerns other changes, too */
+    bool makes_directory;        /* creates a directory, which concerns other changes, too */
 
     enum http_method method;
     enum s3_condition condition;
     bool is_host_style;        /* the host name has the bucket */
     bool is_expected_to_fail;  /* so a refusal is not repeated */
+    bool accepts_encoding;     /* asks for the bytes as they are stored */
     char first_byte;           /* of a GET that only wants the headers */
     char md5[S3_MD5_BYTES];    /* of the body, if sent; else "" */
     char *key;                 /* NULL: a request for the bucket */
@@ -61,12 +61,13 @@ struct s3_request *s3_next_request(struct job *);
 void s3_request_header(struct s3_request *, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void s3_request_drop_header(struct s3_request *, const char *name);
+const char *s3_request_value(const struct s3_request *, const char *name); /* or NULL */
 /* Add a condition, unless the service keeps refusing it. The request may succeed without it. */
 void s3_request_condition(struct s3_request *, enum s3_condition, const char *value);
-/* Over TLS, send the body's MD5 instead of its SHA-256, unless the service has refused that. */
+/* Over TLS, send the body's MD5 without its SHA-256, unless the service has refused that. */
 void s3_request_unsigned_body(struct s3_request *);
 /*
- * After a successful PUT with `sends_md5`: did the service receive the right bytes? The ETag shows
+ * After a successful upload: did the service receive the right bytes? The ETag shows
  * that. With a key of its own, a service reports another ETag, but such services compare the MD5.
  */
 bool s3_body_is_verified(const struct s3_request *);
@@ -92,6 +93,20 @@ static inline bool
 s3_request_is_read(const struct s3_request *request)
 {
     return request->method == HTTP_GET || request->method == HTTP_HEAD;
+}
+
+static inline bool
+s3_request_is_copy(const struct s3_request *request)
+{
+    return s3_request_value(request, "x-amz-copy-source");
+}
+
+/* Does the request create an object, or begin an upload in parts? */
+static inline bool
+s3_request_creates(const struct s3_request *request)
+{
+    return request->query ? request->method == HTTP_POST && strcmp(request->query, "uploads=") == 0
+                          : request->method == HTTP_PUT;
 }
 
 /* The response body, unless `into` is set. */

@@ -167,7 +167,10 @@ doctor_check_lifecycle(struct doctor *doctor, const struct backend_args *args, c
     if (rules.archiving[0])
         checks_warn(doctor->checks, label, health_kinds[HEALTH_BUCKET_ARCHIVES].remedy, "%s",
             rules.archiving);
-    if (!rules.expiry[0] && !rules.archiving[0])
+    if (rules.unknown[0])
+        checks_warn(doctor->checks, label, health_kinds[HEALTH_BUCKET_RULE_UNKNOWN].remedy, "%s",
+            rules.unknown);
+    if (!rules.expiry[0] && !rules.archiving[0] && !rules.unknown[0])
         checks_pass(doctor->checks, label,
             "no rule removes current objects, or makes objects unreadable");
 }
@@ -191,6 +194,8 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args,
             "the bucket's own versions cannot be read: %s", report.text);
         return;
     }
+    if (!keeping.is_lock_known)
+        strcpy(lock, "its Object Lock is unknown");
     if (keeping.lock_days > 0)
         snprintf(lock, sizeof lock, "Object Lock protects a version for %" PRIu64 " days",
             keeping.lock_days);
@@ -200,7 +205,8 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args,
             "destroy these copies",
             retention_describe(wanted).text);
     else if (!keeping.is_expiry_known)
-        checks_warn(doctor->checks, label, "give the keys the right s3:GetLifecycleConfiguration",
+        checks_warn(doctor->checks, label,
+            "give the keys the right s3:GetLifecycleConfiguration, and remove any unknown rule",
             "the bucket keeps versions, but its lifecycle rules cannot be read; %s", lock);
     else if (keeping.expiry_days == 0)
         checks_warn(doctor->checks, label, remedy, "the bucket keeps old versions for ever; %s",

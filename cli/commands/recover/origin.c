@@ -22,6 +22,7 @@
 #include "base/names/shell.h"
 #include "base/names/url.h"
 #include "base/names/utf8.h"
+#include "cli/output/recovered.h"
 #include "cli/setup/prompt.h"
 #include "conf/invitation.h"
 
@@ -111,7 +112,8 @@ open_draft(struct recovery *self)
         origin_share_bucket(self, self->probe);
     if (outcome == DONE && self->at_ns > 0 && self->draft.bucket) { /* the marker and kit of then */
         backend_args_of(self->probe, backup_of(self), &args);
-        outcome = s3_rewind(&args, PLACE_MARKER, self->at_ns, &self->report);
+        outcome = s3_rewind(&args, PLACE_MARKER, self->at_ns, self->to ? recovered_warn : NULL,
+            &self->report); /* without --to, a later step warns */
     }
     if (outcome == DONE)
         outcome = inspect(self);

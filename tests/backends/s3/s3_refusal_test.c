@@ -67,13 +67,16 @@ the_page_of_a_proxy_is_no_moved_object(void)
 }
 
 static const char *refused; /* a part of the URLs that get a 400 */
+static const char *listed;  /* the answer to a listing */
 
 static struct response
 refuse_some(const struct http_call *call)
 {
     if (strstr(call->url, refused))
         return (struct response){ .status = 400 };
-    return (struct response){ .status = 200, .tag = "\"1\"" };
+    return (struct response){ .status = 200,
+        .tag = "\"1\"",
+        .body = strstr(call->url, "list-type=") ? listed : NULL };
 }
 
 static void
@@ -82,9 +85,25 @@ only_a_name_that_fails_alone_is_refused(void)
     struct backend *store = open_store(refuse_some);
 
     refused = "/bad";
+    listed = "<ListBucketResult><Name>knarr</Name></ListBucketResult>";
     check(answers_look(store, "/bad") == REFUSED && answers.report.cause == CAUSE_INVALID_PATH);
     refused = "/";
     check(answers_look(store, "/bad") == RETRY);
+    answers_close(&store);
+}
+
+static void
+an_object_that_is_listed_has_no_bad_name(void)
+{
+    struct backend *store = open_store(refuse_some);
+    char into[8];
+
+    refused = "/bad";
+    listed = "<ListBucketResult><Name>knarr</Name><Contents><Key>bad</Key></Contents>"
+             "</ListBucketResult>";
+    check(answers_look(store, "/bad") == RETRY);
+    check(answers_read(store, "/bad", into, sizeof into) == REFUSED);
+    check(answers.report.cause == CAUSE_CONFIG);
     answers_close(&store);
 }
 
@@ -122,6 +141,7 @@ another_host_must_list_our_bucket(void)
 
 static const struct test tests[] = {
     { "only a name that fails alone is refused", only_a_name_that_fails_alone_is_refused },
+    { "an object that is listed has no bad name", an_object_that_is_listed_has_no_bad_name },
     { "another host must list our bucket", another_host_must_list_our_bucket },
     { "the page of a proxy is no object", the_page_of_a_proxy_is_no_object },
     { "the page of a proxy is no MOVED object", the_page_of_a_proxy_is_no_moved_object },

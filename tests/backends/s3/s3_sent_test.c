@@ -31,7 +31,8 @@ check_hash(const struct http_call *call)
             .body = "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>" };
     check(has_line(call,
         "x-amz-content-sha256: 2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"));
-    check(has_line(call, "SignedHeaders=host;if-none-match;x-amz-content-sha256;"));
+    check(has_line(call, "SignedHeaders=content-md5;host;if-none-match;x-amz-content-sha256;"));
+    check(has_line(call, "content-md5: XUFAKrxLKna5cZ2REBfFkg=="));
     count++;
     return (struct response){ .status = 200, .tag = "\"1\"" };
 }

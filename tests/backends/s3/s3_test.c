@@ -1,6 +1,7 @@
 /*
  * The contract, against a real service. $KNARR_S3 is the address, like "http://127.0.0.1:7480".
  * $KNARR_S3_KEY and $KNARR_S3_SECRET are the credentials. Without these variables, no test runs.
+ * If the service demands a header with each upload, it is in $KNARR_S3_HEADER and $KNARR_S3_VALUE.
  */
 #include "base/bucket/bucket.h"
 #include "base/clock.h"
@@ -44,6 +45,11 @@ set_bucket(struct backend_args *args)
     last->connections = 32;
     last->connect_ms = 10000;
     last->stall_ms = 30000;
+    if (getenv("KNARR_S3_HEADER")) {
+        last->headers = memory_new(3 * sizeof *last->headers);
+        last->headers[0] = memory_print("%s", getenv("KNARR_S3_HEADER"));
+        last->headers[1] = memory_print("%s", getenv("KNARR_S3_VALUE"));
+    }
     args->bucket = last;
 }
 
@@ -81,7 +87,7 @@ large_files_are_copied_in_parts(void)
     check(move(&scene, "/a", "/c") == DONE);
     check(is_nothing(&scene, "/a"));
     for (const char *const *path = (const char *const[]){ "/b", "/c", NULL }; *path; path++) {
-        /* Read in pieces, so that the last piece is compared with the tag of the copy. */
+        /* Read in pieces, so that each is compared with the hashes of the copy. */
         for (size_t at = 0; at < size; at += scene.got)
             check(read_at(&scene, *path, at, back + at, 1 << 20, 0) == DONE && scene.got > 0);
         check(memcmp(bytes, back, size) == 0);
