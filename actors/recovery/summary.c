@@ -286,6 +286,7 @@ static bool
 is_ok(const struct recovery_run *run)
 {
     return !summary_has_faults(&run->summary) &&
+        !(run->destination && run->destination->is_unfenced) &&
         (run->summary.counts[NOTE_UNSEEN] == 0 || run_is_in_place(run));
 }
 

@@ -193,7 +193,7 @@ conclude(struct recovery *self, int status, bool could_start)
         recovery_say(self, OTHERS_UNKNOWN "run this command with its --location and --to DIR.");
     if (status != EXIT_DONE)
         recovery_say(self,
-            "Some files or settings may be missing or old, as listed above. If a backup was not "
+            "Something is missing, old or undone, as described above. If a backup was not "
             "seen, connect it and repeat the command. If you accept the result:");
     if (status != EXIT_DONE || recovery_suspects_kit(self) ||
         !install_control_service(self->file, "start"))

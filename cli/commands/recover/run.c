@@ -41,14 +41,16 @@ recover_or_drill(struct conf *conf, struct recovery_options *how, void (*conclud
         outcome = serve_recovery(conf, how, &report);
     has_ended = outcome == DONE;
     progress_end(&recovered.progress);
-    if (outcome == DONE && how->fence_failure.text[0])
-        call_notice("warning: the old server is not fenced, so make sure that it stays off: %s",
-            how->fence_failure.text);
     if (outcome == DONE && !how->is_drill && geteuid() == 0)
         fputs("The recovered files belong to root. If the server has another user, give that user "
               "the workspace and the backups with chown -R.\n",
             stderr);
-    if (outcome == DONE && !recovered.is_ok)
+    if (outcome == DONE && how->fence_failure.text[0])
+        outcome = report_set(&report, REFUSED, CAUSE_CONFLICT,
+            "the old server is not fenced: %.250s. Let knarr write to the backup, and repeat the "
+            "command. Or make sure that the old server stays off, and start this one",
+            how->fence_failure.text);
+    else if (outcome == DONE && !recovered.is_ok)
         outcome = report_set(&report, REFUSED, CAUSE_NOT_FOUND, "%s",
             how->is_drill ? recovered_failure(&recovered)
                           : "the server can start, but files may be missing or old");

@@ -128,7 +128,7 @@ def test_a_disk_fences_the_old_server_without_its_ov_conf_too(old):
     is_replaced(old)
 
 
-def test_a_read_only_disk_gives_the_files_and_a_warning_that_it_fences_nothing(old):
+def test_a_read_only_disk_gives_the_files_but_fails_because_it_fences_nothing(old):
     needs_private_mounts()
     with lost_with_a_disk(old) as new:
         subprocess.run(["mount", "--bind", "-o", "ro", old.path("eu"), old.path("eu")], check=True)
@@ -136,8 +136,9 @@ def test_a_read_only_disk_gives_the_files_and_a_warning_that_it_fences_nothing(o
             done = new.run("recover", "--location", old.path("eu"))
         finally:
             subprocess.run(["umount", old.path("eu")], check=True)
-        assert done.returncode == 0, done.stderr
-        has(done.stderr.decode(), "the old server is not fenced")
+        assert done.returncode == 1, done.stderr
+        has(done.stderr.decode(), "the old server is not fenced", "repeat the command")
+        has(done.stdout.decode(), "Start the server")
 
 
 def test_a_workers_backup_is_not_mixed_into_the_files_of_another_server(old):
