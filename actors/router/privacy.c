@@ -18,6 +18,7 @@
 #include "actors/runtime/sender.h"
 #include "base/cleanup.h"
 #include "base/names/history_scope.h"
+#include "base/names/object.h"
 #include "base/names/uri.h"
 #include "transport/verify.h"
 
@@ -198,28 +199,40 @@ admits_verify(struct request *r, const struct message_verify *m)
     return true;
 }
 
+/* Gateways and regions serve a bucket's files without a look at the marks. */
+static enum outcome
+check_moved_mark(struct view marks, struct privacy_mark mark, struct report *report)
+{
+    struct privacy_mark other;
+    char uri[URI_BYTES_MAX + 1];
+
+    if (path_is_in_buckets(view_of(mark.path)))
+        return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+            "the copy of a watched folder is private, so it cannot move into a bucket. To give the "
+            "bucket's keys its files, use 'knarr cp -r'");
+    while (privacy_next(&marks, &other))
+        if (path_overlaps(view_of(mark.path), view_of(other.path)) &&
+            strcmp(mark.owner, other.owner) != 0)
+            return report_set(report, REFUSED, CAUSE_PERMISSION_DENIED,
+                "the past of %.300s is private to another owner. Choose another name",
+                path_to_uri_or_path(other.path, uri));
+    return DONE;
+}
+
 /* A renamed copy takes its mark along, and must not replace the mark on another owner's past. */
 bool
 privacy_admits_move(struct request *r)
 {
     const struct view marks = bytes_view(&r->router->privacy_marks);
     [[gnu::cleanup(bytes_free)]] struct bytes moved = privacy_moved(marks, r->path, r->to);
-    struct privacy_mark mark, other;
+    struct privacy_mark mark;
+    struct report report;
 
-    for (struct view rest = bytes_view(&moved); privacy_next(&rest, &mark);) {
-        for (struct view others = marks; privacy_next(&others, &other);)
-            if (path_overlaps(view_of(mark.path), view_of(other.path)) &&
-                strcmp(mark.owner, other.owner) != 0) {
-                char uri[URI_BYTES_MAX + 1];
-                struct report report;
-
-                report_set(&report, REFUSED, CAUSE_PERMISSION_DENIED,
-                    "the past of %.300s is private to another owner. Choose another name",
-                    path_to_uri_or_path(other.path, uri));
-                request_answer(r, REFUSED, &report);
-                return false;
-            }
-    }
+    for (struct view rest = bytes_view(&moved); privacy_next(&rest, &mark);)
+        if (check_moved_mark(marks, mark, &report) != DONE) {
+            request_answer(r, REFUSED, &report);
+            return false;
+        }
     return true;
 }
 

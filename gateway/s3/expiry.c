@@ -240,8 +240,7 @@ sweep_objects(struct visit *visit, const struct lifecycle_rule *rule, uint64_t a
     struct call *call = &visit->call;
     AUTO_FREE struct sweep *self = memory_new(sizeof *self);
 
-    self->listing =
-        (struct listing){ call, rule->prefix, "", .max = PAGE_OBJECTS, .skips_private = true };
+    self->listing = (struct listing){ call, rule->prefix, "", .max = PAGE_OBJECTS };
     self->visit = visit;
     self->rule = rule;
     self->aged = aged;

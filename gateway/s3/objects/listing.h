@@ -17,7 +17,6 @@ struct listing {
     uint64_t max, count; /* keys and common prefixes */
     bool encodes;        /* encoding-type=url */
     bool repeats_keys;   /* the same key may come again */
-    bool skips_private;  /* a private folder's copy is left out, and no refusal; only for a sweep */
     bool is_truncated;
     struct bytes last;   /* the last key or common prefix; at first the marker */
     bool last_is_common; /* all keys that begin with `last` are done */

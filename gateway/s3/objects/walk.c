@@ -202,18 +202,11 @@ on_name(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-static bool
-is_skipped(const struct directory *self, const struct knarr_result *result)
-{
-    return self->listing->skips_private && result_is(result, CAUSE_PERMISSION_DENIED);
-}
-
 /* Return true if the request has succeeded.  A directory that has just gone is empty. */
 static bool
 is_answered(struct directory *self, struct knarr_result *result)
 {
-    if (result_is(result, CAUSE_NOT_FOUND) || result_is(result, CAUSE_NOT_A_DIRECTORY) ||
-        is_skipped(self, result))
+    if (result_is(result, CAUSE_NOT_FOUND) || result_is(result, CAUSE_NOT_A_DIRECTORY))
         result->outcome = KNARR_DONE;
     return call_succeeded(self->listing->call, result);
 }
@@ -245,10 +238,7 @@ peek(struct directory *self)
         session_list_tree(self->listing->call->knarr, self->uri, after,
             self->gets_trees ? OBJECT_KEY_BYTES_MAX : 1, self->page_size, on_name, self, &result);
         free(after);
-        const bool is_cut = self->listed > 0 && is_skipped(self, &result); /* by a copy below */
-
-        self->is_at_end =
-            !is_answered(self, &result) || (self->listed < self->page_size && !is_cut);
+        self->is_at_end = !is_answered(self, &result) || self->listed < self->page_size;
         end_filling(self, self->is_at_end);
         self->page_size = 4 * self->page_size < PAGE_MAX ? 4 * self->page_size : PAGE_MAX;
     }

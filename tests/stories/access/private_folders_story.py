@@ -228,6 +228,16 @@ def test_the_mark_outlives_the_folder_a_rename_and_a_fire(site):
     has(said(run(site, BOB, "versions", URI + "/letters/lover.txt")), "private")
 
 
+def test_a_private_copy_cannot_move_into_a_bucket(site):
+    remove_folder(site)
+    site.knarr("mkdir", "s3://photos")
+    site.knarr("mv", URI, "above/docs")
+    for source in "above/docs", "above":
+        has(site.refused("mv", source, "s3://photos/docs"), "cannot move into a bucket", "knarr cp -r")
+    site.knarr("cp", "-r", "above/docs", "s3://photos/docs")
+    assert site.run("cat", "s3://photos/docs/letters/lover.txt").stdout == SECRET
+
+
 def remove_folder(site):
     folder, watcher = household(site)
     watcher.kill()

@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from support import backup, files_in, has, until
+from support import backup, has, until
 from support.clocks import fake_clock_environment, set_clock
 from support.processes import children, send
 from support.recovery import stop_and_lose_workspace
@@ -250,19 +250,3 @@ def test_a_file_that_is_adopted_is_young_although_it_gets_no_new_seq(site):
     site.knarr("verify", "--adopt", "s3://photos/edited")
     bucket.holds_after(24, "edited")
     assert bucket.s3.do("GET", "/photos/edited").body == b"by another program"
-
-
-def test_a_private_copy_is_never_touched(site):
-    bucket = Bucket(site)
-    os.mkdir(site.path("mine"))
-    site.knarr("folder", "add", site.path("mine"), "mine", "--external")
-    site.knarr("folder", "remove", site.path("mine"))
-    site.write("mine/secret", "text")
-    site.knarr("mv", "mine", "s3://photos/d/mine")
-    bucket.start(lambda: (site.stop(), site.start()))
-    bucket.put("a", "d/a", "d/z", "z")
-    bucket.wait(1)
-    bucket.set_rules(rule("", 1))
-    top = site.path("data/viking/default/buckets/photos")
-    until(lambda: "expired bucket=photos" in site.logged(), "the objects around it expire")
-    assert files_in(top) == ["d/mine/secret"]
