@@ -189,8 +189,10 @@ doctor_check_versions(struct doctor *doctor, const struct backend_args *args,
 
     if (s3_examine_retention(args, &keeping, &report) != DONE) {
         checks_warn(doctor->checks, label,
-            "give the keys the rights s3:GetBucketVersioning, s3:ListBucketVersions and "
-            "s3:GetObjectVersion",
+            report.cause == CAUSE_UNSUPPORTED || report.cause == CAUSE_DAMAGED
+                ? "keep another backup, because knarr cannot undo an intruder's changes in this one"
+                : "give the keys the rights s3:GetBucketVersioning, s3:ListBucketVersions and "
+                  "s3:GetObjectVersion",
             "the bucket's own versions cannot be read: %s", report.text);
         return;
     }

@@ -47,8 +47,8 @@ recover_or_drill(struct conf *conf, struct recovery_options *how, void (*conclud
             stderr);
     if (outcome == DONE && how->fence_failure.text[0])
         outcome = report_set(&report, REFUSED, CAUSE_CONFLICT,
-            "the old server is not fenced: %.250s. Let knarr write to the backup, and repeat the "
-            "command. Or make sure that the old server stays off, and start this one",
+            "the old server is not fenced: %.250s. If you can remove that cause, repeat the "
+            "command. Otherwise make sure that the old server stays off, and start this one",
             how->fence_failure.text);
     else if (outcome == DONE && !recovered.is_ok)
         outcome = report_set(&report, REFUSED, CAUSE_NOT_FOUND, "%s",
