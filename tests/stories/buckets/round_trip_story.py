@@ -64,6 +64,13 @@ def test_real_services_pass(site, kind):
         passes(site, service)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("habits", ["opaque_etags", "own_multipart_etags", "unpacks", "google unpacks no_part_copy versioned", "object_lock"])
+def test_habits_that_knarr_copes_with_raise_no_alarm(site, habits):
+    with Hosted(*habits.split()) as service:
+        passes(site, service)
+
+
 def test_the_test_is_cheap(site):
     with Hosted("versioned") as service:
         site.configure([])
