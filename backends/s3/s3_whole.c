@@ -60,11 +60,18 @@ object_learn_tags(const struct s3_request *response, const char *md5)
         bucket->found_tags = TAGS_OPAQUE;
 }
 
+/* Our uploads in parts may have no hash. A copy of one often gets an ETag of 32 digits. */
+static bool
+is_foreign(const struct s3_request *response)
+{
+    return !http_header(&response->http, "x-amz-meta-knarr-part-bytes");
+}
+
 static bool
 may_refuse(const struct s3_request *response, bool shows_damage)
 {
     return own_hash(response) ||
-        (!shows_damage && object_tag_is_md5(response) &&
+        (!shows_damage && is_foreign(response) && object_tag_is_md5(response) &&
             response->place->bucket->found_tags == TAGS_MD5);
 }
 

@@ -2,6 +2,7 @@
 
 import functools
 import gzip
+import http.client
 import json
 import os
 import shutil
@@ -78,22 +79,20 @@ def test_files_come_back_whatever_their_etags(site, service, encrypts):
 
 
 @slow
-@at("", "opaque_etags")
+@at("")
 def test_a_damaged_object_without_block_hashes_is_not_served(site, service):
-    """Nor does its metadata have a hash, so only the row can tell."""
+    """Nor does its metadata have a hash, so only the row can tell. Its ETag is no MD5, although all others are."""
     data = os.urandom(6 * MIB)
     service.refuse = hide_block_hashes
-    as_primary(site, service)
-    site.start()
-    site.knarr("put", "-", "a", stdin=data)
-    site.stop()
-    stored = service.find(FILES + "a")
+    s3 = s3_api.with_bucket(site, items=[], agfs={"backend": "s3", "s3": store(service, s3=PARTS)["s3"]})
+    s3.do("PUT", "/photos/a", data)
+    stored = service.find("openviking/default/buckets/photos/a")
     stored.labels.pop("x-amz-meta-knarr-sha256", None)
-    site.start()
-    assert site.run("cat", "a").stdout == data
+    stored.etag = "0" * 32
+    assert s3.do("GET", "/photos/a").body == data
     stored.data = flipped(data, 4 * MIB)
-    assert site.run("get", "a", site.path("got")).returncode == 1
-    assert not os.path.exists(site.path("got"))
+    with pytest.raises((http.client.IncompleteRead, ConnectionError)):
+        s3.do("GET", "/photos/a")
 
 
 @slow
