@@ -50,7 +50,7 @@ remove_seq(struct recovery_run *self, struct fiber *fiber, struct report *report
     const enum outcome outcome =
         change_primary(self, fiber, (struct change){ .kind = REMOVE, .path = PLACE_SEQ }, report);
 
-    if (outcome != DONE || !self->destination->args.bucket)
+    if (outcome != DONE)
         return outcome;
     return change_primary(self, fiber,
         (struct change){ .kind = REMOVE_TREE, .path = SEQ_NAME_DIRECTORY }, report);

@@ -490,8 +490,7 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
     marker_parse(marker, found);
     if (marker_check_format(marker, source->name, report) != DONE)
         return REFUSED;
-    if (source->backup->bucket &&
-        marker_add_seq(source_place(source, fiber), marker, found, report) != DONE)
+    if (marker_add_seq(source_place(source, fiber), marker, found, report) != DONE)
         return RETRY;
     if (marker->seq > SEQ_MAX ||
         (marker->run_count > 0 && marker_last_run(marker)->since > SEQ_MAX))

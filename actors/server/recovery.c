@@ -15,11 +15,11 @@
 #include "actors/journal/notes.h"
 #include "actors/server/places/bucket_lease.h"
 #include "actors/server/places/primary.h"
+#include "actors/server/places/rewind.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/server/promotion.h"
 #include "actors/server/serve.h"
 #include "actors/server/server.h"
-#include "backends/s3/s3.h"
 #include "base/clock.h"
 #include "base/fault/fault.h"
 #include "base/health/remedy.h"
@@ -459,13 +459,11 @@ examine_bucket(struct offline_recovery *self, struct report *report)
 {
     const struct conf *conf = self->server.conf;
     const struct conf_backend *backup = place_find_backup(conf, self->options->backup, report);
-    struct backend_args args;
     enum outcome outcome;
 
     if (!backup || !backup->bucket)
         return DONE;
-    backend_args_of(conf, backup, &args);
-    outcome = s3_rewind(&args, PLACE_MARKER, self->options->at_ns, self->options->warn, report);
+    outcome = place_rewind(conf, backup, self->options->at_ns, self->options->warn, report);
     self->target.can_rewind = backup->bucket->as_of_ns > 0;
     backup->bucket->as_of_ns = 0; /* the recovery reads the present manifest first */
     return outcome;

@@ -174,7 +174,9 @@ read_seq(const struct backend_kind *kind, struct backend *backend, struct place 
     if (outcome == DONE)
         outcome = seq_name_find((struct blocking){ kind, backend, NULL }, &name, report);
     place->seq = strtoull(text, &end, 10);
-    place->has_seq = name.seq > 0 || (got > 0 && end > text && *end == '\n');
+    /* If a power cut has emptied the file, a name from the place's time as a bucket is outdated. */
+    place->has_seq = (got > 0 && end > text && *end == '\n') ||
+        (name.seq > 0 && !may_exist(kind, backend, PLACE_SEQ));
     if (name.seq > place->seq)
         place->seq = name.seq;
     return outcome;
@@ -358,6 +360,17 @@ place_report_replaced(const struct backend_args *args, struct report *report)
         "%s: the file .knarr-place in %.200s was removed or replaced", args->name, args->place);
 }
 
+/* After a failure, the next change brings a name. */
+static void
+name_marker(struct blocking place, const struct marker *marker)
+{
+    char text[MARKER_TEXT_BYTES];
+    const uint64_t tag = marker_tag((struct view){ text, marker_print(marker, text) });
+
+    seq_name_store(place, &(struct seq_name){}, (struct seq_name){ tag, marker->seq }, 1,
+        &(struct report){});
+}
+
 static enum outcome
 write_marks(const struct backend_kind *kind, struct backend *backend, struct fiber *fiber,
     const struct backend_args *args, struct place *place, struct report *report)
@@ -369,6 +382,8 @@ write_marks(const struct backend_kind *kind, struct backend *backend, struct fib
         outcome = marker_write(kind, backend, &place->marker, report);
     if (outcome != DONE)
         return outcome;
+    if (args->bucket && place->marker.name[0])
+        name_marker((struct blocking){ kind, backend, nullptr }, &place->marker);
     outcome = put_guard(kind, backend, fiber, args, place, report);
     /*
      * A lost guard that cannot be written again is not an error. But the guard must be there before

@@ -20,17 +20,15 @@ path_of(struct seq_name name, char path[PATH_BYTES])
     return path;
 }
 
-/* Any other text gives the seq 0. */
-static struct seq_name
-parse(const char *text)
+static bool
+parse(struct seq_name *name, const char *text)
 {
     char *end, path[PATH_BYTES];
-    struct seq_name name = { .tag = strtoull(text, &end, 16) };
 
-    name.seq = *end ? strtoull(end + 1, nullptr, 16) : 0;
-    if (name.seq > INT64_MAX || strcmp(path_of(name, path) + sizeof SEQ_NAME_DIRECTORY, text) != 0)
-        name.seq = 0;
-    return name;
+    name->tag = strtoull(text, &end, 16);
+    name->seq = *end ? strtoull(end + 1, nullptr, 16) : 0;
+    return name->seq <= INT64_MAX &&
+        strcmp(path_of(*name, path) + sizeof SEQ_NAME_DIRECTORY, text) == 0;
 }
 
 /* Append a struct seq_name for each name in the bucket. */
@@ -44,9 +42,9 @@ list(struct blocking place, struct bytes *found, struct report *report)
         outcome = blocking_list(place,
             &(struct listing){ .path = SEQ_NAME_DIRECTORY, .limit = PAGE_NAMES }, &names, report);
         for (size_t i = 0; i < names.count; i++) {
-            const struct seq_name name = parse(names.at[i].name);
+            struct seq_name name;
 
-            if (name.seq > 0)
+            if (parse(&name, names.at[i].name))
                 bytes_add(found, (struct view){ (const char *) &name, sizeof name });
         }
     }
@@ -57,8 +55,7 @@ enum outcome
 seq_name_find(struct blocking place, struct seq_name *self, struct report *report)
 {
     [[gnu::cleanup(bytes_free)]] struct bytes found = {};
-    const enum outcome outcome =
-        place.kind->traits & HAS_NO_NETWORK ? DONE : list(place, &found, report);
+    const enum outcome outcome = list(place, &found, report);
     const struct seq_name *names = (const void *) found.at;
 
     self->seq = 0;

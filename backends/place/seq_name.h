@@ -13,6 +13,9 @@
  * The tag says what the number adds to. On a backup, it is a hash of the marker's text, so whoever
  * rewrites the marker voids the names. On a primary, it is PRIMARY_TAG.
  *
+ * A backup also gets a name with each marker, because the names show how far the bucket's versions reach
+ * back (place_rewind()).
+ *
  * Tests: version_limit_story.py.
  */
 
@@ -24,10 +27,10 @@ constexpr uint64_t PRIMARY_TAG = 0;
 
 struct seq_name {
     uint64_t tag;
-    uint64_t seq; /* 0: there is no name */
+    uint64_t seq; /* 0: none that adds to the marker */
 };
 
-/* Set `seq` to that of the highest name with this tag. Only a bucket is asked. */
+/* Set `seq` to that of the highest name with this tag. A disk may have a bucket's names. */
 enum outcome seq_name_find(struct blocking, struct seq_name *, struct report *);
 /*
  * Store `next`, copy it to `last`, and remove the previous name. If there was none, remove all others

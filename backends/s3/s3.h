@@ -45,13 +45,18 @@ enum outcome s3_examine_retention(const struct backend_args *, struct s3_retenti
 /* Return true if the service says that the bucket has never had versioning. */
 bool s3_was_never_versioned(const struct backend_args *);
 
+struct s3_witness {
+    const char *path;
+    bool is_directory; /* any of its files will do */
+};
+
 /*
  * Let all reads see the bucket as it was at `at_ns`, by setting bucket.as_of_ns. That happens only
  * if the bucket's versions reach back so far, which we judge by one file: `witness` must still have
  * its version of that time. Call before any handle on the bucket opens. Not DONE: the versions
  * cannot be listed. If no attempt could read the service's list, we only call `warn`, unless NULL.
  */
-enum outcome s3_rewind(const struct backend_args *, const char *witness, uint64_t at_ns,
+enum outcome s3_rewind(const struct backend_args *, struct s3_witness witness, uint64_t at_ns,
     void (*warn)(const char *text), struct report *);
 
 /* Unfinished multipart uploads below the prefix. */

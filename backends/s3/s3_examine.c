@@ -443,7 +443,7 @@ s3_was_never_versioned(const struct backend_args *args)
 
 struct rewind_job {
     struct job job; /* must be first */
-    const char *witness;
+    struct s3_witness witness;
     uint64_t at_ns;
     void (*warn)(const char *text);
 };
@@ -452,13 +452,15 @@ static enum outcome
 rewind_bucket(struct job *job)
 {
     const struct rewind_job *self = (struct rewind_job *) job;
-    char *key = key_of(job->place, self->witness, false, &job->report);
+    char *key = key_of(job->place, self->witness.path, self->witness.is_directory, &job->report);
+    const enum past_scope scope = self->witness.is_directory ? ONE_DIRECTORY : ONE_KEY;
     struct versions found = { NULL, 0 };
     const enum outcome outcome =
-        key ? versions_find(job, key, ONE_KEY, self->at_ns, &found) : REFUSED;
+        key ? versions_find(job, key, scope, self->at_ns, &found) : REFUSED;
 
-    if (outcome == DONE && found.count > 0 && version_id_encode(found.at->id).text[0])
-        job->place->bucket->as_of_ns = self->at_ns;
+    for (size_t i = 0; outcome == DONE && i < found.count; i++)
+        if (version_id_encode(found.at[i].id).text[0])
+            job->place->bucket->as_of_ns = self->at_ns;
     versions_fini(&found);
     free(key);
     const struct report failure = job->report;
@@ -477,7 +479,7 @@ rewind_bucket(struct job *job)
 }
 
 enum outcome
-s3_rewind(const struct backend_args *args, const char *witness, uint64_t at_ns,
+s3_rewind(const struct backend_args *args, struct s3_witness witness, uint64_t at_ns,
     void (*warn)(const char *text), struct report *report)
 {
     struct rewind_job self = { .witness = witness, .at_ns = at_ns, .warn = warn };

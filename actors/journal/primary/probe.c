@@ -73,7 +73,7 @@ primary_probe(struct journal *self)
     struct write_failure *failure = &self->primary->failure;
 
     if (!self->leader && !failure->report.text[0])
-        lease_check(&failure->report); /* the renewal in a bucket is a write, too */
+        lease_check(&failure->report); /* without the lease of a bucket, no write succeeds */
     if (!failure->report.text[0] || failure->is_probing)
         return;
     failure->is_probing = true;

@@ -4,7 +4,7 @@
  * The markers tell two runs of the server apart (backends/place/marker.h).  Within a run,
  * only the highest change tells. Each checkpoint writes that number to
  * /.knarr-place-seq and to the catalog. A lower number in the file stops the start
- * (backends/place/ownership.c). A bucket gets a name instead (backends/place/seq_name.h).
+ * (backends/place/ownership.c). A bucket gets each number above 0 as a name (seq_name.h).
  *
  * The primary's number is durable in the journal before the file gets the number, and durable in
  * the file before the catalog gets the number. So no crash looks like a rollback. A number above
@@ -54,12 +54,12 @@ rollback_note_primary(struct journal *self)
         return;
     assert(rollback->seq <= self->durable_seq);
     rollback->seq = self->durable_seq;
-    if (self->primary_kind->traits & HAS_NO_NETWORK)
+    if (self->primary_kind->traits & HAS_NO_NETWORK || rollback->seq == 0)
         primary_start(self,
             (struct step){ .run = write_seq,
                 .path = PLACE_SEQ,
                 .text = memory_print("%" PRIu64 "\n", rollback->seq) });
-    else if (rollback->seq > 0)
+    else
         primary_start(self, (struct step){ .run = store_name, .path = SEQ_NAME_DIRECTORY });
 }
 

@@ -14,9 +14,9 @@
 #include "actors/manifest/manifest.h"
 #include "actors/recovery/location.h"
 #include "actors/server/places/identity.h"
+#include "actors/server/places/rewind.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
-#include "backends/s3/s3.h"
 #include "backends/shorthand.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
@@ -106,14 +106,12 @@ static enum outcome
 open_draft(struct recovery *self)
 {
     enum outcome outcome = location_parse(&self->draft, &self->probe, &self->report);
-    struct backend_args args;
 
     if (outcome == DONE)
         origin_share_bucket(self, self->probe);
     if (outcome == DONE && self->at_ns > 0 && self->draft.bucket) { /* the marker and kit of then */
-        backend_args_of(self->probe, backup_of(self), &args);
-        outcome = s3_rewind(&args, PLACE_MARKER, self->at_ns, self->to ? recovered_warn : NULL,
-            &self->report); /* without --to, a later step warns */
+        outcome = place_rewind(self->probe, backup_of(self), self->at_ns,
+            self->to ? recovered_warn : NULL, &self->report); /* without --to, a later step warns */
     }
     if (outcome == DONE)
         outcome = inspect(self);
