@@ -21,6 +21,7 @@ def at_most(bill, limit, what):
 def lone_changes(knarr, meter, overwrite=4):
     """An overwrite also copies the old object, unless the bucket has versioning."""
     meter.bill(lambda: (knarr.start(), knarr.put_large()))
+    meter.bill(lambda: [knarr.site.write("first", text, "--wait") for text in "ab"])  # the first overwrite tests the conditions
     for act, writes in ((knarr.write, 3), (knarr.write, overwrite), (knarr.chmod, 3), (knarr.remove, 2), (knarr.put_large, 3),
                         (knarr.rename, 3)):
         bill = meter.bill(act).about("file", "segment")
