@@ -8,14 +8,15 @@
 
 #include <stdlib.h>
 
-/* The time of use, and the wall clock when it last advanced. */
+/* The time of use, the wall clock when it last advanced, and how far that clock has gone back. */
 static constexpr char USE_NS[] = USE_CLOCK "use_ns";
 static constexpr char WALL_NS[] = USE_CLOCK "wall_ns";
+static constexpr char SET_BACK_NS[] = USE_CLOCK "set_back_ns";
 
 constexpr uint64_t TICK_MS = HOUR_NS / 1'000'000; /* so that an idle day is no jump */
 
 struct ages {
-    uint64_t use_ns, wall_ns;
+    uint64_t use_ns, wall_ns, set_back_ns;
     uint64_t saved_use_ns;
     struct ladder ladder;
     bool has_ladder; /* it is read late, because the start may still remove it */
@@ -28,6 +29,7 @@ ages_open(struct journal *self)
 
     ages->saved_use_ns = ages->use_ns = catalog_number(self->catalog, USE_NS);
     ages->wall_ns = catalog_number(self->catalog, WALL_NS);
+    ages->set_back_ns = catalog_number(self->catalog, SET_BACK_NS);
 }
 
 void
@@ -37,12 +39,23 @@ ages_close(struct journal *self)
     free(self->ages);
 }
 
+/*
+ * A clock that returns from the past adds only what lies beyond its former time. Otherwise a machine
+ * with a dead battery would age all objects by a day or two at each boot.
+ * Test: a_clock_that_returns_from_the_past_ages_nothing, in expiry_story.py.
+ */
 uint64_t
 ages_use_ns(struct journal *self)
 {
     const uint64_t wall_ns = clock_wall_ns();
     struct ages *ages = self->ages;
 
+    if (wall_ns < ages->wall_ns) {
+        ages->set_back_ns += ages->wall_ns - wall_ns;
+    } else if (wall_ns - ages->wall_ns >= ages->set_back_ns / 2) {
+        ages->wall_ns += ages->set_back_ns;
+        ages->set_back_ns = 0;
+    }
     ages->use_ns += thinning_use_between(ages->wall_ns, wall_ns);
     ages->wall_ns = wall_ns;
     return ages->use_ns;
@@ -99,6 +112,7 @@ ages_save(struct journal *self)
     ages->saved_use_ns = ages->use_ns;
     catalog_note_number(self->catalog, USE_NS, ages->use_ns);
     catalog_note_number(self->catalog, WALL_NS, ages->wall_ns);
+    catalog_note_number(self->catalog, SET_BACK_NS, ages->set_back_ns);
     save_ladder(self->catalog, &ages->ladder);
 }
 

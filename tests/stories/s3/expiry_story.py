@@ -125,8 +125,19 @@ def test_a_jump_counts_for_less_than_two_days_and_the_clock_never_goes_back(site
     bucket.holds_after(365 * 24, "a")
     bucket.jump(-3650 * 24)
     bucket.put("b")
-    bucket.holds_after(3285 * 24, "a", "b")
+    bucket.holds_after(365 * 24, "a", "b")
     bucket.holds_after(24, "b")
+    bucket.holds_after(24)
+
+
+def test_a_clock_that_returns_from_the_past_ages_nothing(site):
+    bucket = Bucket(site)
+    bucket.set_rules(rule("", 2))
+    bucket.put("a")
+    for _ in range(3):
+        bucket.jump(-3650 * 24)
+        bucket.jump(3650 * 24)
+    bucket.holds_after(24, "a")
     bucket.holds_after(24)
 
 
