@@ -173,6 +173,7 @@ placeholder_keep_unfilled(struct attempt *attempt, const struct lookup *here)
  *     2. The machine dies, too, before anybody has given the edit up.
  *     3. The backup still has the version before it, and we would report the file as missing.
  *
+ * The row's cause does not matter, because a later attempt may have failed for another one.
  * Test: a_lost_file_delays_no_recovery_point, in placeholders_loss_story.py.
  */
 void
@@ -184,7 +185,7 @@ placeholder_add_predecessor(struct recovery_run *run, struct recovery_source *so
     struct report ignored;
 
     if (lost->row.state != ITEM_FAILED || !lost->copy.exists || !mac_is_required(run->conf) ||
-        !item_is_in_recovery_point(lost, &source->manifest.head) || item_is_lacking(lost))
+        !item_is_in_recovery_point(lost, &source->manifest.head))
         return;
     if (!source->history.index &&
         source_open_manifest(run, source, fiber, &source->history, &ignored) != DONE)

@@ -380,6 +380,8 @@ def test_a_lost_file_delays_no_recovery_point(site, turns_up, encrypts):
         is_healthy(site)
         site.knarr("drill", "--all")
         return
+    os.rename(site.path("source"), site.path("away"))  # the rows then fail for another cause, as in a shutdown
+    until(lambda: site.run("backup", "retry") and "a.jpg waits for" in site.run("status", URI + "/2023/a.jpg", "--json").stdout.decode(), "another cause")
     site.stop()
     shutil.rmtree(site.path("machine/data"))
     has(say(site, "recover", code=1), "missing (1)", "older (1)")
