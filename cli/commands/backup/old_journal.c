@@ -114,14 +114,14 @@ replay(const struct conf *ours, const char *workspace, const char *primary,
     return DONE;
 }
 
-static enum exit_code
-print_failure(const char *workspace, const char *why, const char *advice)
+static void
+print_failure(const char *workspace, const char *why)
 {
     const char *mark = strstr(why, REMEDY_MARK); /* its commands are meant for the old server */
 
-    return call_failed("the journal in %s may have the last writes of this former primary, but "
-                       "cannot be replayed: %.*s%s",
-        workspace, mark ? (int) (mark - why) : (int) strlen(why), why, advice);
+    call_failed("the journal in %s may have the last writes of this former primary, but "
+                "cannot be replayed: %.*s",
+        workspace, mark ? (int) (mark - why) : (int) strlen(why), why);
 }
 
 /* Without a journal, look for writes in the stages. The child's end releases the lock. */
@@ -181,11 +181,12 @@ replay_in_child(void *name)
     workspace = find_workspace(backup->place, &place.marker);
     if (!workspace || strcmp(workspace, conf->workspace) == 0)
         return keep_stages(conf, backup);
-    if (replay(conf, workspace, backup->place, place.encryption, &report) != DONE)
-        return print_failure(workspace, report.text,
-            options.yes ? ""
-                        : "\nFix that, and repeat the command. To give those writes up, add --yes");
-    return EXIT_DONE;
+    if (replay(conf, workspace, backup->place, place.encryption, &report) == DONE)
+        return EXIT_DONE;
+    print_failure(workspace, report.text);
+    if (!options.yes)
+        text_line(stderr, "Fix that, and repeat the command. To give those writes up, add --yes");
+    return EXIT_FAILED;
 }
 
 enum exit_code
@@ -208,11 +209,11 @@ refuse_worker(const struct conf *worker, const char *workspace, const char *why,
               shell_word(worker->file).text)
         : memory_print("Fix that, and accept the backup again. The worker's user must own %s",
               state);
-    char *advice = memory_print("\n%s\nTo give up those writes instead: mv -T %s %s.given-up",
-        remedy, shell_word(state).text, shell_word(state).text);
 
-    print_failure(workspace, why, advice);
-    free(advice);
+    print_failure(workspace, why);
+    text_line(stderr, "%s", remedy);
+    text_line(stderr, "To give up those writes instead: mv -T %s %s.given-up",
+        shell_word(state).text, shell_word(state).text);
     free(remedy);
     free(state);
     return EXIT_FAILED;
