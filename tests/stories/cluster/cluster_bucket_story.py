@@ -68,9 +68,8 @@ def test_the_new_leader_repairs_a_late_removal_file_segment_and_marker(rig, serv
         if method not in READS and name in wanted:
             return keep
 
-    proxies[old].choose_fault, wanted = hold, {"removed", "replaced", ".knarr-place"}
-    rig.write("news", b"")
-    until(lambda: ".knarr-place" in late, "a marker is in the network")
+    proxies[old].choose_fault, wanted = hold, {"removed", "replaced"}
+    late_marker = content(service, ".knarr-place", "openviking/")  # a leader writes it only at its start
     rig.client(old).rm("removed")
     until(lambda: "removed" in late, "a removal is in the network")
     rig.write("replaced", b"two")
@@ -91,7 +90,8 @@ def test_the_new_leader_repairs_a_late_removal_file_segment_and_marker(rig, serv
     assert content(service, "removed") == b"new"
     leader = await_bucket(rig)
     assert list(json.loads(rig.knarr("drill", "--all", "--json"))["notes"]) == ["recovery"]  # the rig has no root key
-    assert late[".knarr-place"]()[0] == 200  # only now, because a replaced marker also causes a check of the manifest
+    # Only now, because a replaced marker also causes a check of the manifest.
+    assert service.ask("PUT", "/%s/openviking/.knarr-place" % service.bucket, body=late_marker)[0] == 200
     until(lambda: rig.path(leader).encode() in content(service, ".knarr-place", "openviking/"), "the leader repairs the marker")
     rig.knarr("write", "last", "--content", "x", "--wait")
 
