@@ -52,7 +52,8 @@ def test_only_an_administrator_sees_the_watched_folders(site):
     until(lambda: [(one["path"], one["uri"], one["state"], one["complete_s"] > 0) for one in state(site, boss)["admin"]["folders"]] ==
           [(site.path("photos"), R + "photos", "watching", True)], "the folder is complete")
     assert site.path("photos") not in str(state(site, ann))
-    assert [get(site, "fs/watched", ann, uri=uri).result() for uri in ("viking://", R + "photos/a", R + "a")] == [[R + "photos"]] * 2 + [[]]
+    assert [get(site, "fs/watched", ann, uri=uri).result() for uri in ("viking://", R + "photos", R + "a")] == [[R + "photos"]] * 2 + [[]]
+    assert get(site, "fs/watched", ann, uri=R + "photos/a").status == 403  # the folder is private
 
 
 def test_an_administrator_pauses_and_scans_and_users_see_only_their_findings(site):
