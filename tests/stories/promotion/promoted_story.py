@@ -203,7 +203,8 @@ def test_in_a_bucket_the_scan_reads_content_outlives_a_crash_and_follows_a_renam
         until(lambda: is_verified(site), "the scan ends")
         assert service.ask("GET", "/" + service.bucket + key.replace("/z/", "/a/"))[2] == content("z/file", SMALL)
         ends_ok(site, "files_set_aside")
-        has(site.knarr("backup", "prune", "primary", "--yes"), "of history")
+        has(site.knarr("backup", "prune", "primary", "--yes"), "of history stay")
+        has(site.knarr("backup", "prune", "primary", "--yes"), "of history from the primary")
         assert [name for name in service.objects("openviking/") if name.startswith((".knarr-manifest", ".knarr-kit"))] == []
 
 

@@ -353,6 +353,11 @@ def test_while_the_only_backup_is_away_the_primary_still_helps(site):
     same((tree(source(site)), set_aside(site)), ({b"a": b"good", b"b": b"good"}, {"a": b"EVIL"}))
 
 
+def lose_retained_versions(site):
+    with stopped(site):
+        shutil.rmtree(site.path("data/viking/.knarr-retained"))
+
+
 @pytest.mark.slow
 def test_a_version_whose_content_never_arrived_gives_way_to_the_one_before(site):
     """The backup is full, so it has the row of the second version, but not its bytes."""
@@ -367,6 +372,7 @@ def test_a_version_whose_content_never_arrived_gives_way_to_the_one_before(site)
         remove(site, "inside")
         site.knarr("rm", "outside")
         site.in_sync()
+        lose_retained_versions(site)
         for path in source(site, "inside"), "outside":
             has(site.refused("restore", path), path + " may have had a version")
         same((content_of(source(site, "inside")), site.knarr("cat", "outside")), (b"first", "first"))
@@ -386,6 +392,7 @@ def test_an_append_that_never_arrived_gives_way_to_the_shorter_log(site):
         before = now()
         make(site, {"log": b"RANSOM"})
         site.in_sync()
+        lose_retained_versions(site)
         has(site.refused("restore", source(site), "--at", before, "--overwrite"), "log may have had a version")
         same(content_of(source(site, "log")), log)
         has(site.knarr("versions", source(site, "log")), "no backup has the content")
