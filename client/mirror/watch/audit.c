@@ -5,13 +5,11 @@
  * walk the locked tree without the entries that its checkpoint (checkpoints.c) knows as excluded. Something
  * may be unsent if
  *
- *     the directories do not add up to the checkpoint's digest (stamps.c);
+ *     the directories or the files do not add up to the checkpoint's digests (stamps.c);
  *     a file of the copy has no partner of its own with the same size, time and metadata. A change through
- *     mmap() or another hard link causes no event, so the checkpoint may have passed it; or
- *     an entry outside the digest has a ctime after the checkpoint. For a file, that adds only the writes
- *     that keep both size and time. A digest of files would fail whenever one gets another link.
- *
- * A copied mount is walked, too. If it has gone, as is usual after a logout, the checkpoint vouches for it.
+ *     mmap() or another hard link causes no event, so the checkpoint may have passed it;
+ *     a file, or a directory outside the digest, has a ctime after the checkpoint; or
+ *     the copy includes a mount. We do not follow that, but no key keeps others from changing it.
  *
  * A home may have a million files, so each step does only a slice of one audit.
  */
@@ -37,8 +35,8 @@ struct audit {
     struct watcher *watcher;
     struct watch_job *stored, *local; /* the directories that are still to list */
     struct bytes stored_files, local_files;
-    struct checkpoint checkpoint; /* with sorted inodes. Without one, each entry is unsent */
-    uint64_t digest;              /* so far */
+    struct checkpoint checkpoint;  /* with sorted inodes. Without one, each entry is unsent */
+    uint64_t digest, files_digest; /* so far */
     bool has_unsent;
 };
 
@@ -104,8 +102,6 @@ take_stored(void *context, const struct copy_item *stored)
 {
     struct audit *self = context;
 
-    if (sources_lack_mount(self->watcher, stored->path))
-        return;
     if (stored->is_directory)
         job_add(&self->stored, stored->path);
     else if (!stored->is_link)
@@ -160,27 +156,23 @@ add_local_file(struct audit *self, char *path)
     copy_item_fini(&item);
 }
 
-/* A mount keeps the names above it in use, so its path is never scrambled. */
 static void
 take_local(struct audit *self, char *path, const struct statx *found)
 {
-    const bool is_in_mount =
-        self->local->is_in_mount || found->stx_attributes & STATX_ATTR_MOUNT_ROOT;
-
-    if (is_in_mount ? !watch_may_read(&self->watcher->plan, path, S_ISDIR(found->stx_mode))
-                    : has_inode(self, found->stx_ino))
+    if (found->stx_attributes & STATX_ATTR_MOUNT_ROOT || has_inode(self, found->stx_ino))
         return;
     if (S_ISDIR(found->stx_mode)) {
         struct watch_job *below = job_add(&self->local, path);
 
         self->has_unsent |= self->checkpoint.sent_ns == 0;
-        below->is_in_mount = is_in_mount;
-        below->lacks_stamp = self->local->lacks_stamp || is_in_mount ||
-            has_inode(self, found->stx_ino | INODE_IS_COVERED);
+        below->lacks_stamp =
+            self->local->lacks_stamp || has_inode(self, found->stx_ino | INODE_IS_COVERED);
         return;
     }
     if (S_ISREG(found->stx_mode))
         add_local_file(self, path);
+    if (S_ISREG(found->stx_mode) && !self->local->lacks_stamp)
+        self->files_digest += stamps_of(found->stx_ino, ns_of(found->stx_ctime));
     if (S_ISREG(found->stx_mode) || S_ISLNK(found->stx_mode))
         self->has_unsent |= ns_of(found->stx_ctime) >= self->checkpoint.sent_ns;
 }
@@ -232,6 +224,7 @@ audit_new(struct watcher *watcher, const struct watch_job *locked)
     const struct bytes *inodes = &self->checkpoint.inodes;
 
     self->watcher = watcher;
+    self->has_unsent = sources_have_mount_below(watcher, locked->path);
     self->checkpoint = checkpoints_find(watcher, locked->path);
     if (inodes->length > 0)
         qsort(inodes->at, inodes->length / sizeof(uint64_t), sizeof(uint64_t), by_number);
@@ -258,13 +251,17 @@ audit_free(struct audit **self)
 static void
 conclude(struct watcher *watcher, struct audit *self, struct watch_job *locked)
 {
+    const bool has_other_files = !locked->is_followed && self->checkpoint.files_digest != 0 &&
+        self->files_digest != self->checkpoint.files_digest;
+
     locked->is_audited = true;
-    locked->has_unsent =
-        self->has_unsent || self->digest != self->checkpoint.digest || !pair_files(self);
-    if (locked->has_unsent)
-        checkpoints_doubt_mounts(watcher, locked->path);
-    else
+    locked->is_followed = false;
+    locked->has_unsent = self->has_unsent || self->digest != self->checkpoint.digest ||
+        has_other_files || !pair_files(self);
+    if (!locked->has_unsent) {
+        checkpoints_confirm_files(watcher, locked->path, self->files_digest);
         protection_note(watcher, locked->path, (struct protection_look){});
+    }
     watcher->report_ms = 0;
     audit_cancel(watcher, locked->path);
 }

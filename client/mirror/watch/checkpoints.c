@@ -3,12 +3,12 @@
  *
  * Once such a directory is locked, we can neither name its entries nor match them against the excludes.
  * But ctimes and inode numbers stay visible. So while it is unlocked and nothing in it is unsent, we note
- * the time, the digest of its directories (stamps.c), and the inodes of the entries that are not copied or
+ * the time, the digests of its directories and files (stamps.c), and the inodes of the entries that are not copied or
  * that a mount covers. audit.c needs only these.
  *
  * The server stores the checkpoints for the next watcher, without reading them. Each one is
  *
- *     path, NUL, time, length of the numbers in bytes, numbers: the identity, the digest, the inodes
+ *     path, NUL, time, length of the numbers in bytes, numbers: the identity, the digests, the inodes
  *
  * with 8 bytes for each number. Whatever is lost, in a crash or for lack of space, can only make more
  * entries look unsent. To keep that loss small, a checkpoint is reported at once, but only one a second.
@@ -31,10 +31,11 @@
 #include <unistd.h>
 
 enum { INODES_MAX = 2048, PACKED_BYTES_MAX = 24 << 10 }; /* of a folder; they must fit a report */
-enum { TICK_MS = 10 };                                   /* of the coarse clock, at most */
+enum { FINISH_MS = 5000 }; /* that a stop may spend on looking at files */
+enum { TICK_MS = 10 };     /* of the coarse clock, at most */
 
 struct head {
-    uint64_t identity, digest;
+    uint64_t identity, digest, files_digest;
 };
 
 /* The ordinary clock runs ahead of this one, so a later change could get an earlier ctime. */
@@ -93,17 +94,6 @@ checkpoints_note_entry(struct watcher *self, const char *path, bool is_directory
     }
 }
 
-static DIR *
-open_listing(const struct watcher *self, const char *directory)
-{
-    const int fd = nofollow_open(self->plan.top_fd, directory, O_PATH | O_DIRECTORY);
-    DIR *stream = fd >= 0 ? local_open_listing(fd) : nullptr;
-
-    if (fd >= 0)
-        close(fd);
-    return stream;
-}
-
 void
 checkpoints_note_listing(struct watcher *self, const char *directory)
 {
@@ -111,7 +101,7 @@ checkpoints_note_listing(struct watcher *self, const char *directory)
         return;
     stamps_add(self, directory);
     job_drop(&self->locks.excluded[true], job_find(self->locks.excluded[true], directory));
-    DIR *stream = open_listing(self, directory);
+    DIR *stream = stamps_open_listing(self, directory);
 
     for (const struct dirent *entry; stream && (entry = readdir(stream));) {
         AUTO_FREE char *path =
@@ -176,7 +166,7 @@ add_covered(struct watcher *self, const char *mount, struct bytes *numbers)
 {
     AUTO_FREE char *parent =
         view_dup(strchr(mount, '/') ? path_parent(view_of(mount)) : view_of(""));
-    DIR *stream = has_stamped_parent(self, mount) ? open_listing(self, parent) : nullptr;
+    DIR *stream = has_stamped_parent(self, mount) ? stamps_open_listing(self, parent) : nullptr;
     const uint64_t flag = patterns_match(self->plan.excludes, mount, true) ? 0 : INODE_IS_COVERED;
 
     if (job_find(self->locks.stamps, mount))
@@ -186,27 +176,6 @@ add_covered(struct watcher *self, const char *mount, struct bytes *numbers)
             add_number(numbers, entry->d_ino | flag);
     if (stream)
         closedir(stream);
-}
-
-static void
-void_checkpoint(struct watcher *self, struct watch_job *checkpoint)
-{
-    if (!checkpoint || checkpoint->stamp == 0)
-        return;
-    checkpoint->stamp = 0;
-    self->locks.has_new_checkpoint = true;
-    self->report_ms = MIN(self->report_ms, self->locks.report_ms);
-    checkpoints_note_change(self);
-}
-
-void
-checkpoints_doubt_mounts(struct watcher *self, const char *directory)
-{
-    const char *mount;
-
-    for (size_t i = 0; (mount = next_mount(self, directory, &i));)
-        if (sources_have_within(self, mount))
-            void_checkpoint(self, job_covering(self->locks.checkpoints, mount));
 }
 
 /* ---- advancing ------------------------------------------------------------------------------- */
@@ -257,21 +226,7 @@ catches_up(const struct watcher *self, struct watch_job *encrypted)
     return encrypted->is_followed;
 }
 
-/*
- * The mount may be gone by the time of the audit, and its unsent changes with it.
- * Test: an_unsent_change_in_a_mount_of_a_locked_home_is_a_problem.
- */
-static void
-follow_mounts(struct watcher *self, const char *directory)
-{
-    const char *mount;
-
-    for (size_t i = 0; (mount = next_mount(self, directory, &i));)
-        if (sources_have_within(self, mount) && has_unsent(self, mount))
-            void_checkpoint(self, job_find(self->locks.checkpoints, directory));
-}
-
-/* An audit would count the directories whose inodes do not fit, so there is no digest then. */
+/* An audit would count the entries whose inodes do not fit, so their digest is missing then. */
 static struct bytes
 make_numbers(struct watcher *self, const struct watch_job *encrypted)
 {
@@ -282,9 +237,11 @@ make_numbers(struct watcher *self, const struct watch_job *encrypted)
     bytes_add(&numbers, (struct view){ (const char *) &head, sizeof head });
     for (size_t i = 0; (mount = next_mount(self, encrypted->path, &i));)
         add_covered(self, mount, &numbers);
+    stamps_sum_files(self, UINT64_MAX);
     if (add_inodes(self, encrypted->path, true, &numbers))
         head.digest = encrypted->digest;
-    add_inodes(self, encrypted->path, false, &numbers);
+    if (add_inodes(self, encrypted->path, false, &numbers) && head.digest != 0)
+        head.files_digest = encrypted->files_digest;
     memcpy(numbers.at, &head, sizeof head);
     return numbers;
 }
@@ -328,10 +285,8 @@ checkpoints_advance(struct watcher *self)
     uint64_t due_ms = UINT64_MAX;
 
     for (struct watch_job *job = locks->encrypted; job; job = job->hh.next) {
-        if (!catches_up(self, job))
-            continue;
-        follow_mounts(self, job->path);
-        if ((job->stamp != 0 && job->stamp != locks->changed_ns) || has_unsent(self, job->path))
+        if (!catches_up(self, job) || (job->stamp != 0 && job->stamp != locks->changed_ns) ||
+            has_unsent(self, job->path))
             continue;
         if (job->stamp != sent_ns)
             advance(self, job, sent_ns);
@@ -339,6 +294,33 @@ checkpoints_advance(struct watcher *self)
             due_ms = clock_ms() + TICK_MS;
     }
     return due_ms;
+}
+
+void
+checkpoints_confirm_files(struct watcher *self, const char *directory, uint64_t files_digest)
+{
+    const struct watch_job *stored = job_find(self->locks.checkpoints, directory);
+    struct head head;
+
+    if (!stored)
+        return;
+    memcpy(&head, stored->digests.at, sizeof head);
+    if (head.files_digest != 0)
+        head.files_digest = files_digest;
+    memcpy(stored->digests.at, &head, sizeof head);
+    self->locks.has_new_checkpoint = true;
+}
+
+/* Test: a_change_through_another_hard_link_is_a_problem_in_a_locked_home[nothing]. */
+void
+checkpoints_finish(struct watcher *self)
+{
+    for (const struct watch_job *job = self->locks.stamps; job; job = job->hh.next)
+        stamps_note_file(self, job->path);
+    stamps_sum_files(self, clock_ms() + FINISH_MS);
+    for (const struct watch_job *job = self->locks.encrypted; job; job = job->hh.next)
+        if (job->is_followed && job->stamp != 0 && !locked_hides_entries(self, job->path))
+            checkpoints_confirm_files(self, job->path, job->files_digest);
 }
 
 /* A checkpoint in the future shows that the clock was set back, so the ctimes of files prove nothing. */
@@ -354,7 +336,9 @@ checkpoints_find(const struct watcher *self, const char *directory)
     memcpy(&head, stored->digests.at, sizeof head);
     if (head.identity != identify(self, directory))
         return found;
-    found = (struct checkpoint){ .sent_ns = stored->stamp, .digest = head.digest };
+    found = (struct checkpoint){ .sent_ns = stored->stamp,
+        .digest = head.digest,
+        .files_digest = head.files_digest };
     bytes_add(&found.inodes, view_after(bytes_view(&stored->digests), sizeof head));
     return found;
 }

@@ -299,6 +299,8 @@ take(struct watcher *self, const struct inotify_event *event, const void *end)
         self->compare_ms = 0;
     if (watched && (!path || event->mask & (IN_CREATE | IN_MOVE | IN_DELETE)))
         stamps_note_event(self, watched->path);
+    if (watched && path)
+        stamps_note_file(self, watched->path);
     if (watched && event->mask & IN_ATTRIB && !path) /* no parent tells of the top or of a mount */
         owners_queue_directory(self, watched->path);
     if (watched && event->mask & IN_IGNORED && !*watched->path)

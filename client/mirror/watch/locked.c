@@ -119,9 +119,12 @@ find_encrypted(const struct watcher *self, const char *path)
 
 /* A watch keeps its directory in the kernel's memory, where the real names would stay visible. */
 static void
-note_locked(struct watcher *self, const char *directory)
+note_locked(struct watcher *self, const struct watch_job *encrypted)
 {
-    job_add(&self->locks.locked, directory);
+    const char *directory = encrypted->path;
+
+    job_add(&self->locks.locked, directory)->is_followed =
+        encrypted->is_followed && encrypted->stamp != 0;
     events_unwatch(self, directory);
     work_cancel(self, directory);
     stamps_forget_within(self, directory);
@@ -151,7 +154,7 @@ follow(struct watcher *self, struct watch_job *encrypted)
     struct watch_job *locked = job_find(self->locks.locked, encrypted->path);
 
     if (is_locked_now && !locked)
-        note_locked(self, encrypted->path);
+        note_locked(self, encrypted);
     encrypted->is_followed &= !is_locked_now;
     if (!is_locked_now && locked)
         note_unlocked(self, locked);
@@ -278,6 +281,7 @@ locked_close(struct watcher *self)
     jobs_clear(&self->locks.encrypted);
     jobs_clear(&self->locks.stamps);
     jobs_clear(&self->locks.outdated);
+    jobs_clear(&self->locks.unsummed);
     jobs_clear(&self->locks.excluded[false]);
     jobs_clear(&self->locks.excluded[true]);
 }

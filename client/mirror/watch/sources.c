@@ -258,12 +258,12 @@ sources_doubt_top(struct watcher *self)
 }
 
 bool
-sources_lack_mount(const struct watcher *self, const char *path)
+sources_have_mount_below(const struct watcher *self, const char *directory)
 {
-    const struct source *source;
-
-    HASH_FIND_STR(self->sources, path, source);
-    return source && source->baseline != 0 && source->present == 0;
+    for (const struct source *source = self->sources; source; source = source->hh.next)
+        if (watch_is_within(source->path, directory) && strcmp(source->path, directory) != 0)
+            return true;
+    return false;
 }
 
 bool

@@ -258,6 +258,13 @@ def test_a_locked_home_with_unsent_changes_is_a_problem_until_the_login(site, na
         ends_ok(site)
 
 
+def overwrite_keeping_the_time(path):
+    before = os.stat(path)
+    with open(path, "r+b") as file:
+        file.write(b"X")
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
 TWINS = {"ann/twins/a": b"same", "ann/twins/b": b"same"}
 CHANGES = {
     "rename": lambda site: rename(site, "ann/thesis/1", "ann/thesis/one"),
@@ -267,6 +274,7 @@ CHANGES = {
     "chmod": lambda site: os.chmod(site.path("source/ann/thesis/1"), 0o400),
     "file_in_an_empty_directory": lambda site: make(site, {"ann/empty/new": b"n"}),
     "removal_of_a_twin": lambda site: remove(site, "ann/twins/b"),
+    "write": lambda site: overwrite_keeping_the_time(site.path("source/ann/thesis/1")),
     "third_twin": lambda site: shutil.copy2(site.path("source/ann/twins/a"), site.path("source/ann/twins/c")),
 }
 
@@ -309,7 +317,7 @@ def end(watcher):
     watcher.wait()
 
 
-@pytest.mark.parametrize("change", ["rename", "rename_of_a_directory", "chmod", "file_in_an_empty_directory", None])
+@pytest.mark.parametrize("change", ["rename", "rename_of_a_directory", "chmod", "file_in_an_empty_directory", "write", None])
 def test_a_clock_that_runs_backwards_hides_no_change_in_a_locked_home(site, change):
     """The watcher's clock is ahead of the kernel's, so a later change gets a time before the checkpoint."""
     if not clocks.LIBRARIES:
@@ -355,6 +363,22 @@ def test_a_change_through_another_hard_link_is_a_problem_in_a_locked_home(site, 
         expect(site, "folder_locked" if change == "nothing" else "folder_failing", URI, site.path("source/ann") + " is locked")
 
 
+def test_a_new_hard_link_raises_no_problem_after_the_logout_and_a_boot(site):
+    with encrypted_home(site) as home:
+        watching(site, {**HOME, "ann/.cache/old": b"c"}, exclude=[".cache"])
+        os.link(site.path("source/ann/thesis/1"), site.path("source/ann/.cache/link"))
+        for name in "outside/1", "outside/2":  # the checkpoint passes the link
+            make(site, {name: b"later"})
+            until(lambda: os.path.exists(on(site, "b1", name)), "the file is sent")  # noqa: B023
+        site.knarr("status")
+        home.lock()
+        expect(site, "folder_locked", URI)
+        with stopped(site):
+            pass
+        site.knarr("wait")
+        ends_ok(site, "folder_locked")
+
+
 def test_a_locked_home_is_only_a_note_after_a_day_of_work_on_its_directories(site):
     with encrypted_home(site) as home:
         watching(site, {**HOME, "ann/old/a/b": b"b", "ann/bin/x/y": b"y", "ann/thesis/.cache/c": b"c"}, exclude=[".cache", "*.tmp"])
@@ -382,7 +406,7 @@ def disk_in_home(site):
 
 
 @pytest.mark.parametrize("leaves", ["never", "before_the_stop", "after_the_stop"])
-def test_a_copied_mount_in_a_locked_home_is_only_a_note_and_keeps_its_copy(site, leaves):
+def test_a_copied_mount_in_a_locked_home_is_a_problem_and_keeps_its_copy(site, leaves):
     with encrypted_home(site) as home, disk_in_home(site) as mount:
         mount()
         watching(site, HOME, exclude=[".cache"])
@@ -395,44 +419,25 @@ def test_a_copied_mount_in_a_locked_home_is_only_a_note_and_keeps_its_copy(site,
             if leaves == "after_the_stop":
                 run("umount", site.path("source/ann/disk"))
             home.lock()
-        assert copied(site) == before
-        ends_ok(site, "folder_locked")
+        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
+        make(site, {"photos/2": b"taken meanwhile"}, "disk")
+        assert sorted(files_in(on(site, "b1"))) == before
         home.unlock()
         if leaves != "never":
             expect(site, "folder_differs", URI)
             mount()
         until(lambda: site.run("wait").returncode == 0, "the disk is followed")
-        assert copied(site) == before
+        assert copied(site) == sorted([*before, "ann/disk/photos/2"])
 
 
-def test_a_disk_that_leaves_before_the_logout_is_only_a_note_after_it(site):
+def test_an_excluded_mount_in_a_locked_home_is_only_a_note(site):
     with encrypted_home(site) as home, disk_in_home(site) as mount:
         mount()
-        watching(site, HOME, exclude=[".cache"])
-        run("umount", site.path("source/ann/disk"))
-        expect(site, "folder_differs", URI)
-        home.lock()
-        expect(site, "folder_locked", URI)
+        watching(site, HOME, exclude=["/ann/disk"])
+        with stopped(site):
+            home.lock()
+        site.knarr("wait")
         ends_ok(site, "folder_locked")
-
-
-@pytest.mark.parametrize("leaves", [False, True])
-def test_an_unsent_change_in_a_mount_of_a_locked_home_is_a_problem(site, leaves):
-    with encrypted_home(site) as home, disk_in_home(site) as mount:
-        mount()
-        serve(site, keeping(site), knarr=folder(site, external=True))
-        watcher = watch_by_hand(site)
-        with open(site.path("source/ann/disk/photos/film.part"), "wb") as download:  # waits for its end
-            download.write(b"unfinished")
-            download.flush()
-            make(site, {"outside": b"o"})
-            until(lambda: os.path.exists(on(site, "b1", "outside")), "the watcher has read the events")
-            end(watcher)
-        if leaves:
-            run("umount", site.path("source/ann/disk"))
-        home.lock()
-        site.start_client("folder", "watch", "source")
-        expect(site, "folder_failing", URI, site.path("source/ann") + " is locked")
 
 
 def test_a_change_right_before_the_logout_is_a_problem(site):
