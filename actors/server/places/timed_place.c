@@ -21,8 +21,11 @@ struct call {
     const struct backend_kind *kind;
     struct backend_args args; /* owns its strings */
     struct marker *wanted;    /* owned; NULL: change nothing */
+    const char *path;         /* of a file to read instead; or NULL */
+    size_t most_bytes;
 
     struct place place;
+    struct bytes file;
     enum outcome outcome;
     struct report report;
 };
@@ -36,7 +39,23 @@ release(struct call *call)
     close(call->ended[1]);
     backend_args_fini(&call->args);
     free(call->wanted);
+    bytes_free(&call->file);
     free(call);
+}
+
+static enum outcome
+read_file(struct call *call)
+{
+    struct backend *backend;
+    enum outcome outcome = call->kind->open(&backend, &call->args, &call->report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = blocking_read_file((struct blocking){ .kind = call->kind, .backend = backend },
+        (struct reading){ .path = call->path, .shows_damage = true }, call->most_bytes, &call->file,
+        &call->report);
+    call->kind->close(&backend);
+    return is_absent(outcome, &call->report) ? DONE : outcome;
 }
 
 static void *
@@ -45,9 +64,13 @@ thread_main(void *arg)
     struct call *call = arg;
     ssize_t written;
 
-    call->outcome = call->wanted
-        ? place_mark(call->kind, NULL, &call->args, call->wanted, &call->place, &call->report)
-        : place_inspect(call->kind, &call->args, &call->place, &call->report);
+    if (call->path)
+        call->outcome = read_file(call);
+    else if (call->wanted)
+        call->outcome =
+            place_mark(call->kind, NULL, &call->args, call->wanted, &call->place, &call->report);
+    else
+        call->outcome = place_inspect(call->kind, &call->args, &call->place, &call->report);
     written = write(call->ended[1], "", 1);
     assert(written == 1);
     (void) written;
@@ -88,11 +111,10 @@ has_ended(const struct call *call, int timeout_ms)
     return count == 1 && read(call->ended[0], &byte, 1) == 1;
 }
 
-/* Start a call in a new thread. NULL: no pipe could be created. */
+/* Start a call in a new thread. Accepts NULL. */
 static struct call *
-begin(const struct backend_kind *kind, const struct backend_args *args, const struct marker *wanted)
+begin(struct call *call)
 {
-    struct call *call = call_new(kind, args, wanted);
     pthread_t thread;
     int failed;
 
@@ -104,26 +126,50 @@ begin(const struct backend_kind *kind, const struct backend_args *args, const st
     return call;
 }
 
-enum outcome
-timed_place_call(const struct backend_kind *kind, const struct backend_args *args,
-    const struct marker *wanted, int timeout_ms, struct place *place, struct report *report)
+/* Run and release a call, which may be NULL. `place` and `file` get its results, if it ends in time. */
+static enum outcome
+run(struct call *call, const struct backend_args *args, int timeout_ms, struct place *place,
+    struct bytes *file, struct report *report)
 {
-    struct call *call = begin(kind, args, wanted);
     enum outcome outcome;
 
-    if (!call)
+    *place = (struct place){ .is_empty = false };
+    if (!begin(call))
         return report_errno(report, errno, "%s: cannot be examined", args->name);
     if (has_ended(call, timeout_ms)) {
         *place = call->place;
         *report = call->report;
         outcome = call->outcome;
+        if (file)
+            bytes_add(file, bytes_view(&call->file));
     } else {
-        *place = (struct place){ .is_empty = false };
         outcome = report_set(report, RETRY, CAUSE_TIMEOUT, "%s: %.200s does not answer", args->name,
             args->place);
     }
     release(call);
     return outcome;
+}
+
+enum outcome
+timed_place_call(const struct backend_kind *kind, const struct backend_args *args,
+    const struct marker *wanted, int timeout_ms, struct place *place, struct report *report)
+{
+    return run(call_new(kind, args, wanted), args, timeout_ms, place, nullptr, report);
+}
+
+enum outcome
+timed_place_read(const struct backend_kind *kind, const struct backend_args *args, const char *path,
+    size_t most_bytes, struct bytes *file, struct report *report)
+{
+    struct call *call = call_new(kind, args, nullptr);
+    struct place unused;
+
+    if (call) {
+        call->args.is_reader = true;
+        call->path = path;
+        call->most_bytes = most_bytes;
+    }
+    return run(call, args, PLACE_TIMEOUT_MS, &unused, file, report);
 }
 
 void
@@ -133,7 +179,7 @@ timed_place_inspect_all(struct timed_inspection *inspections, size_t count, int 
     struct call **calls = memory_new((count + 1) * sizeof(struct call *));
 
     for (size_t i = 0; i < count; i++)
-        calls[i] = begin(inspections[i].kind, &inspections[i].args, NULL);
+        calls[i] = begin(call_new(inspections[i].kind, &inspections[i].args, NULL));
     for (size_t i = 0; i < count; i++) {
         const uint64_t now = clock_ms();
 

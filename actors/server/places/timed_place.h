@@ -20,6 +20,9 @@ enum {
 /* Call place_mark() or place_inspect().  RETRY: no answer within `timeout_ms`. */
 enum outcome timed_place_call(const struct backend_kind *, const struct backend_args *,
     const struct marker *wanted, int timeout_ms, struct place *, struct report *);
+/* Likewise, read a file, whose path must be a constant. A missing one counts as empty. */
+enum outcome timed_place_read(const struct backend_kind *, const struct backend_args *,
+    const char *path, size_t most_bytes, struct bytes *file, struct report *);
 
 struct timed_inspection {
     const struct backend_kind *kind;

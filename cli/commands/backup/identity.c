@@ -103,7 +103,7 @@ run_backup_accept(struct call *call)
 const struct poptOption backup_accept_options[] = {
     { "yes", 0, POPT_ARG_NONE, &options.yes, 0,
         "confirm that you give up what the command has listed: redirected files that only the old "
-        "disk has, or a disk apart from the primary's",
+        "disk has, a disk apart from the primary's, or the privacy of a folder's past",
         NULL },
     POPT_TABLEEND,
 };

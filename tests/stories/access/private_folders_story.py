@@ -347,6 +347,25 @@ def test_a_new_catalog_takes_the_marks_of_a_backups_record(site):
         site.stop()
 
 
+@pytest.mark.parametrize("user, options", [(ANN, []), (BOB, []), (ANN, ["--shared"])])
+def test_a_new_machine_asks_before_a_folder_gets_another_users_past(site, user, options):
+    remove_folder(site)
+    site.stop()
+    shutil.rmtree(site.path("data"))
+    site.configure([])
+    site.start()
+    site.knarr("folder", "add", make_folder(site, "new/docs", user), "--external", "--yes", *options)
+    site.stop()
+    conf = json.loads(content_of(site.conf))
+    conf["storage"]["agfs"]["backups"] = {"items": [backup("a", site.path("a"), keep_days=30)]}
+    site.write_conf(json.dumps(conf))
+    site.start()
+    if user == BOB or options:
+        has(site.refused("backup", "accept", "a"), "private copy at " + URI, "knarr backup accept a --yes")
+        assert "lover" not in said(run(site, BOB, "ls", "--deleted", "-r", URI))
+    site.knarr("backup", "accept", "a", *["--yes"] * bool(user == BOB or options))
+
+
 def test_a_closed_backup_shows_its_marks_before_its_past(site):
     remove_folder(site)
     site.stop()
