@@ -1,15 +1,14 @@
 #include "actors/server/places/identity.h"
 
 #include "actors/journal/notes.h"
-#include "actors/manifest/folder_record.h"
 #include "actors/policy/rules.h"
 #include "actors/server/places/primary.h"
+#include "actors/server/places/private_past.h"
 #include "actors/server/places/timed_place.h"
 #include "actors/verifier/proxy.h"
 #include "backends/encrypted/encrypted.h"
 #include "backends/openviking/redirectmap.h"
 #include "backends/request.h"
-#include "base/cleanup.h"
 #include "base/health/assess.h"
 #include "base/health/remedy.h"
 #include "base/log.h"
@@ -599,53 +598,6 @@ note_former_role(struct marker *wanted, const struct marker *found)
     wanted->lost_seq = is_primary ? marker_first_seq_after(wanted, found) : found->lost_seq;
 }
 
-static bool
-would_change_hands(const struct conf *conf, const struct message_folder_owner *copy)
-{
-    for (size_t i = 0; i < conf->folder_count; i++) {
-        const struct conf_folder *folder = &conf->folders[i];
-
-        if (path_overlaps(copy->path, view_of(folder->target)) &&
-            (folder->is_shared || !folder->owner || !view_is(copy->owner, folder->owner)))
-            return true;
-    }
-    return false;
-}
-
-/*
- * A backup's record cannot close a folder of ov.conf, so the folder's users would get the past of a
- * private copy that another workspace had at the same path.
- * Test: a_new_machine_asks_before_a_folder_gets_another_users_past, in private_folders_story.py.
- */
-static enum outcome
-check_private_copies(const struct conf *conf, const struct conf_backend *backend,
-    struct report *report)
-{
-    [[gnu::cleanup(bytes_free)]] struct bytes file = {};
-    struct message_folder_owner copy;
-    struct backend_args args;
-    char uri[URI_BYTES_MAX + 1];
-
-    backend_args_of(conf, backend, &args);
-    const enum outcome outcome = timed_place_read(place_kind(backend->kind), &args, FOLDER_FILE,
-        FOLDER_FILE_BYTES_MAX, &file, report);
-
-    for (struct view rest = folder_record_parse_file(bytes_view(&file)).homes;
-         packed_owners_next(&rest, &copy);) {
-        if (!would_change_hands(conf, &copy))
-            continue;
-        AUTO_FREE char *path = view_dup(copy.path);
-
-        return report_set(report, REFUSED, CAUSE_CONFLICT,
-            "'%s' has a private copy at %s, whose past would go to the users of a folder that is "
-            "watched now. " ADVICE
-            "Remove that folder, accept the backup, and add the folder under "
-            "another URI. To hand the past over: " CMD "knarr backup accept %s --yes" CMD_END,
-            backend->name, path_excerpt(path_to_uri_or_path(path, uri)).text, backend->name);
-    }
-    return outcome;
-}
-
 /*
  * Write the backup's marker. A known place keeps its id, so the catalog's data about the place stay
  * valid.
@@ -681,7 +633,7 @@ acceptance_mark(struct acceptance *self, const struct conf *conf, const struct k
             self->name, self->name);
     if (conf->folder_count > 0 && !self->is_forced && place.marker.id[0] &&
         strcmp(place.marker.workspace, wanted.workspace) != 0 &&
-        (outcome = check_private_copies(conf, backend, report)) != DONE)
+        (outcome = private_past_check(conf, backend, report)) != DONE)
         return outcome;
     memcpy(wanted.name, self->name, sizeof wanted.name);
     wanted.has_escaped = false; /* a promoted primary has a spelling of its own */
