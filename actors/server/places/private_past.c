@@ -3,6 +3,8 @@
 #include "actors/manifest/folder_record.h"
 #include "actors/server/places/identity.h"
 #include "actors/server/places/timed_place.h"
+#include "actors/verifier/proxy.h"
+#include "backends/request.h"
 #include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "base/names/uri.h"
