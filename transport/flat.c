@@ -14,7 +14,7 @@ length_at(const uint8_t *at, size_t width)
 }
 
 /* Return the size of an element, or 0 for a type that knarr never sends. */
-static size_t
+static inline size_t
 element_size(const uint8_t *at, size_t left)
 {
     static const uint8_t number[] = { 1, 2, 4, 8 }; /* after 0xcc..0xcf */

@@ -260,7 +260,8 @@ find_tag(struct view name, uint32_t fields)
     enum message_tag tag;
 
     for (tag = 0; tag < MESSAGE_TAGS; tag++)
-        if (view_equal(name, table[tag].name))
+        if (name.length == table[tag].name.length && *name.at == *table[tag].name.at &&
+            view_equal(name, table[tag].name))
             break;
     return tag < MESSAGE_TAGS && (fields <= table[tag].fields || may_have_more(tag)) ? tag
                                                                                      : MESSAGE_TAGS;

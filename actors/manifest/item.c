@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/memory.h"
 #include "base/outcome.h"
+#include "transport/flat.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -107,21 +108,27 @@ is_valid(const struct message_item *m)
 bool
 item_next(struct view *packed, struct item *self)
 {
-    const char *const begin = packed->at;
+    const size_t length = flat_size(*packed, SIZE_MAX);
+    struct view own = *packed;
     struct message message;
-    struct view own;
-    size_t path_bytes;
 
     item_fini(self);
-    if (packed->length == 0 || !message_next(packed, &message) || message.tag != ITEM ||
-        !is_valid(&message.item))
+    if (length == 0 || !flat_begin(&own, &(size_t){}))
         return false;
-    path_bytes = message.item.path.length;
-    own.length = (size_t) (packed->at - begin);
-    self->path = memory_new(path_bytes + 1 + own.length);
-    memcpy(self->path, message.item.path.at, path_bytes);
-    own.at = memcpy(self->path + path_bytes + 1, begin, own.length);
-    message_next(&own, &message);
+    flat_next(&own); /* the tag */
+    const struct view path = flat_next(&own).text;
+    char *memory = memory_new(path.length + 1 + length);
+
+    own = (struct view){ memcpy(memory + path.length + 1, packed->at, length), length };
+    const bool is_message = message_next(&own, &message);
+
+    if (is_message)
+        *packed = view_after(*packed, length);
+    if (!is_message || message.tag != ITEM || !is_valid(&message.item)) {
+        free(memory);
+        return false;
+    }
+    self->path = memcpy(memory, path.at, path.length);
     self->row = message.item;
     if (self->row.copy != COPY_NONE)
         read_copy(self);
