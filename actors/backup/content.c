@@ -749,14 +749,43 @@ content_reuse(struct job *job, struct report *report)
     return outcome;
 }
 
-/* A disk writes the offer's bytes faster than it could find and verify another copy. */
+/* Find the prior of a file that has come back with its old time, as in a restore. */
+static bool
+find_own_prior(const struct job *job, struct item *prior)
+{
+    const struct message_item *row = &job->item.row;
+    char path[PRIOR_PATH_BYTES];
+
+    return row->kind == PUT && row->size > 0 && row->hash.length > 0 &&
+        manifest_get(&job->backup->manifest, prior_path((const uint8_t *) row->hash.at, path),
+            prior) &&
+        copy_has(&prior->copy, row->hash) && prior->copy.mtime_ns == row->mtime_ns;
+}
+
+bool
+content_has_own_prior(const struct job *job)
+{
+    [[gnu::cleanup(item_fini)]] struct item prior = {};
+
+    return find_own_prior(job, &prior);
+}
+
+static bool
+links_prior(struct job *job, struct report *report)
+{
+    [[gnu::cleanup(item_fini)]] struct item prior = {};
+
+    return find_own_prior(job, &prior) && !job_may_replace(job->backup, prior.path) &&
+        content_copy(job, &prior, report) == DONE;
+}
+
+/* A disk writes the offer's bytes faster than it could search for another copy. */
 enum outcome
 content_store_inlined(struct job *job, struct report *report)
 {
-    const bool prefers_copy =
-        backup_is_bucket(job->backup) && job->item.row.size >= COPIED_MIN_BYTES;
+    const bool is_reused = backup_is_bucket(job->backup)
+        ? job->item.row.size >= COPIED_MIN_BYTES && content_reuse(job, report) == DONE
+        : links_prior(job, report);
 
-    if (prefers_copy && content_reuse(job, report) == DONE)
-        return DONE;
-    return content_write_inlined(job, report);
+    return is_reused ? DONE : content_write_inlined(job, report);
 }

@@ -45,8 +45,9 @@ bool content_can_link(const struct message_item *row, const struct item *other,
     const struct entry *);
 /* Make the row's file from another copy in the place. RETRY if there is none. */
 enum outcome content_reuse(struct job *, struct report *);
-/* As content_write_inlined(), but a bucket that has the content already copies it instead. */
+/* As content_write_inlined(), but a bucket copies content that it has, and a disk links a prior. */
 enum outcome content_store_inlined(struct job *, struct report *);
+bool content_has_own_prior(const struct job *); /* which a disk would link */
 bool content_can_extend(const struct backup *);
 /* True if some copy, under any name, may have the row's content. */
 bool content_may_be_here(const struct job *);

@@ -770,7 +770,7 @@ apply_is_simple(struct job *job)
         row_meets_former_primary(&job->facts))
         return false;
     if (!is_ordinary || needs_transfer || row_may_follow_rename(&job->facts) ||
-        row_is_comparison(&job->facts))
+        row_is_comparison(&job->facts) || content_has_own_prior(job))
         return false;
     if (row->kind != MKDIR &&
         (inspect_look_up(job, &here, &ignored) != DONE || here.existing.kind == A_DIRECTORY))
