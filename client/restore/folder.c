@@ -42,6 +42,9 @@ restore_folder_close(struct restore *self)
     }
     if (folder->top_fd >= 0)
         close(folder->top_fd);
+    if (folder->sign_fd >= 0)
+        close(folder->sign_fd);
+    text_set_clear(&folder->unstored);
     shared_files_free(&folder->shared);
     restore_forget_directories(folder);
     bytes_free(&folder->note.runs);

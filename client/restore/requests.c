@@ -147,14 +147,80 @@ restore_list_primary(struct restore *self, target_visit *visit)
         list_below(self, "s3://", visit);
 }
 
+/* ---- the backups' paths ---------------------------------------------------------------------- */
+
+constexpr size_t KEPT_BYTES_MAX = 32 << 20; /* a larger tree is listed again for each pass */
+
+struct keeping {
+    struct kept_tree *tree;
+    bool (*visit)(void *context, const struct earlier_entry *);
+    void *context;
+};
+
+static bool
+keep_entry(void *keeping, const struct earlier_entry *found)
+{
+    const struct keeping *self = keeping;
+    struct kept_tree *tree = self->tree;
+
+    tree->bytes += sizeof *found + 2 * strlen(found->path) + strlen(found->entry.attributes) +
+        found->row.length;
+    if (tree->bytes <= KEPT_BYTES_MAX)
+        bytes_add(&tree->entries,
+            (struct view){ (const char *) &(void *){ earlier_copy(found) }, sizeof(void *) });
+    return self->visit(self->context, found);
+}
+
+static size_t
+kept_entries(const struct kept_tree *tree, struct earlier_entry ***entries)
+{
+    *entries = (struct earlier_entry **) tree->entries.at;
+    return tree->entries.length / sizeof(void *);
+}
+
+void
+restore_forget_tree(struct restore *self)
+{
+    struct earlier_entry **entries;
+
+    for (size_t i = kept_entries(&self->tree, &entries); i > 0; i--)
+        free(entries[i - 1]);
+    bytes_free(&self->tree.entries);
+}
+
+static bool
+visit_kept(struct restore *self, const struct keeping *visitor)
+{
+    struct earlier_entry **entries;
+    const size_t count = kept_entries(&self->tree, &entries);
+
+    for (size_t i = 0; i < count && visitor->visit(visitor->context, entries[i]); i++)
+        ;
+    if (self->tasks)
+        tasks_run(self->tasks);
+    return true;
+}
+
+/* Only an answer that is certain cannot improve. */
 bool
 restore_list_backups(struct restore *self, enum history_scope scope,
     bool (*visit)(void *context, const struct earlier_entry *), void *context)
 {
-    struct earlier_listing listing = { self->rollback.time, self->options->path, scope, visit,
-        .context = context };
+    struct keeping keeping = { &self->tree, visit, context };
+    const bool keeps = scope == SCOPE_TREE && self->tree.bytes == 0;
+    struct earlier_listing listing = { self->rollback.time, self->options->path, scope,
+        keeps ? keep_entry : visit, .context = keeps ? &keeping : context };
 
     if (!self->asks_backups || self->result->is_aborted)
         return false;
-    return !restore_list_earlier(self, &listing) || !listing.is_uncertain;
+    if (scope == SCOPE_TREE && self->tree.is_complete)
+        return visit_kept(self, &keeping);
+    const bool is_listed = restore_list_earlier(self, &listing);
+
+    if (keeps)
+        self->tree.is_complete =
+            is_listed && !listing.is_uncertain && self->tree.bytes <= KEPT_BYTES_MAX;
+    if (keeps && !self->tree.is_complete)
+        restore_forget_tree(self);
+    return !is_listed || !listing.is_uncertain;
 }

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/names/path.h"
 #include "base/system/nofollow.h"
+#include "client/tree/restoring.h"
 
 #include <sys/param.h>
 
@@ -261,6 +262,8 @@ visit_paths(struct restore *self)
     write_note(self);
     visit_named_path(self);
     write_note(self); /* if the folder itself was missing */
+    if (self->is_large && !self->options->is_dry && !self->only_checks && self->folder.top_fd >= 0)
+        self->folder.sign_fd = restoring_announce(self->folder.top_fd);
     if (!self->result->is_noted && !self->options->is_dry && self->rollback.time.at_ns > 0 &&
         self->is_large)
         restore_emit(self,
@@ -406,12 +409,13 @@ restore_run(const struct restore_options *options, struct restore_result *result
     struct restore self = { options, result, options->folder ? &folder_target : &primary_target,
         .rollback = { options->reader, options->writer, options->time, clock_wall_ns(),
             options->overwrites, .is_dry = options->is_dry },
-        .folder.top_fd = -1 };
+        .folder = { .top_fd = -1, .sign_fd = -1 } };
 
     if (!options->folder || restore_folder_open(&self))
         run(&self);
     if (options->folder)
         restore_folder_close(&self);
+    restore_forget_tree(&self);
     text_set_clear(&self.logged);
     bytes_free(&self.later_directories);
     bytes_free(&self.stamps);

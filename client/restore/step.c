@@ -67,6 +67,39 @@ is_primary_right(struct step *self)
         ((!self->listed || self->listed->is_unsure) && rollback_is_intact(&self->stored));
 }
 
+static bool
+has_cause(const struct knarr_result *result, enum cause cause)
+{
+    return strcmp(result->cause, cause_name(cause)) == 0;
+}
+
+/* Only the watcher could have added a path to a directory that the primary lacked, and only from the folder. */
+static bool
+is_known_absent(const struct step *self)
+{
+    struct restore *restore = self->restore;
+    AUTO_FREE char *parent = view_dup(path_parent(view_of(self->path)));
+
+    return text_set_has(restore->folder.unstored, parent) &&
+        !restore->target->has(restore, self->path);
+}
+
+static void
+describe_present(struct step *self, struct knarr_result *result)
+{
+    struct restore *restore = self->restore;
+    const bool is_absent = is_known_absent(self);
+
+    result_init(result);
+    if (!is_absent &&
+        knarr_describe(connection_for_uris(self), self->uri, described_take, &self->present,
+            result) == KNARR_DONE)
+        self->present.entry.uri = self->uri;
+    if (restore->options->folder && self->listed && self->listed->entry.is_directory &&
+        (is_absent || has_cause(result, CAUSE_NOT_FOUND)))
+        text_set_add(&restore->folder.unstored, self->path);
+}
+
 struct step *
 step_new(struct restore *restore, const struct rollback *model, const char *path,
     struct earlier_entry *take_listed)
@@ -84,9 +117,7 @@ step_new(struct restore *restore, const struct rollback *model, const char *path
     self->facts =
         (struct plan_facts){ options->has_time, options->overwrites, .deletes = options->deletes };
     path_to_uri(view_of(path), self->uri);
-    if (knarr_describe(connection_for_uris(self), self->uri, described_take, &self->present,
-            &result) == KNARR_DONE)
-        self->present.entry.uri = self->uri;
+    describe_present(self, &result);
     self->stored = (struct rollback_path){ &self->rollback, self->path, self->uri,
         .present = self->present.entry };
     if (is_primary_right(self))
@@ -254,12 +285,6 @@ static bool
 is_full(int error)
 {
     return error == ENOSPC || error == EDQUOT;
-}
-
-static bool
-has_cause(const struct knarr_result *result, enum cause cause)
-{
-    return strcmp(result->cause, cause_name(cause)) == 0;
 }
 
 /* A file that only an absent backup has fails just like a request to a dead server. */

@@ -45,7 +45,9 @@ struct restore_owners {
 };
 
 struct restore_folder {
-    int top_fd; /* -1 while the folder itself is missing */
+    int top_fd;                /* -1 while the folder itself is missing */
+    int sign_fd;               /* see client/tree/restoring.h; or -1 */
+    struct text_set *unstored; /* directories that the primary lacked when we came to them */
     struct directories directories;
     struct known_directory *known_directories;
     struct restore_owners owners;
@@ -53,6 +55,13 @@ struct restore_folder {
     struct text_set *unvouched; /* paths that have had that event */
     struct shared_files *shared;
     struct note note;
+};
+
+/* The backups' listing of the tree, which each pass needs. */
+struct kept_tree {
+    struct bytes entries; /* of struct earlier_entry *, each on the heap */
+    size_t bytes;         /* that these need together */
+    bool is_complete;
 };
 
 struct restore {
@@ -73,6 +82,7 @@ struct restore {
     struct text_set *blocked;       /* files that have to wait until a directory is taken away */
     struct bytes stamps;            /* of the files of that time, sorted; see survey.c */
     struct bytes later_directories; /* each path with a NUL, parents first */
+    struct kept_tree tree;
     struct restore_folder folder;
 };
 
@@ -162,6 +172,7 @@ bool restore_describe(struct restore *, const char *path, struct described *);
 /* Visit the backups' paths of the time. False: they do not reach it, or were not asked. */
 bool restore_list_backups(struct restore *, enum history_scope,
     bool (*visit)(void *context, const struct earlier_entry *), void *context);
+void restore_forget_tree(struct restore *);
 /* Visit the primary's entries below the named path, parents first, without their details. */
 void restore_list_primary(struct restore *, target_visit *);
 

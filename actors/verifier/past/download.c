@@ -359,10 +359,39 @@ takes_other_forms(const struct piece_read *read)
     return read->is_for_repair || (read->download->wanted.row.mac == 0 && !read->is_lost_row);
 }
 
+/*
+ * A version that a folder has lost is nearly always a prior, whose name we know. The primary's row is
+ * our evidence. With keys, the name differs between the backups, and far away, a miss would cost too much.
+ */
+static bool
+try_prior(struct histories *histories, struct piece_read *read)
+{
+    struct download *self = read->download;
+    struct histories_backup *nearest = histories->backups;
+    char path[PRIOR_PATH_BYTES];
+    struct bytes items = {};
+
+    if (!read->is_lost_row || histories->count == 0 || nearest->keys || nearest->is_pruned ||
+        histories_distance(nearest->conf) != ON_DISK || clock_ms() < nearest->retry_ms ||
+        self->wanted.row.size == 0)
+        return false;
+    struct item prior = { .row = { .path = view_of(prior_path(self->content.plain.hash, path)),
+                              .kind = NO_ROW } };
+
+    row_to_source(&prior.row, self->wanted.row.hash);
+    item_pack(&prior, &items);
+    self->source.backup = nearest;
+    self->source.is_other_form = false;
+    const bool is_found = try_sources(read, bytes_view(&items));
+
+    bytes_free(&items);
+    return is_found;
+}
+
 static bool
 find_source(struct histories *histories, struct piece_read *read, const struct message_read_past *m)
 {
-    return search(histories, read, m, OWN_COPIES) ||
+    return try_prior(histories, read) || search(histories, read, m, OWN_COPIES) ||
         (has_evidence(histories, read, m) && search(histories, read, m, ANY_COPIES)) ||
         (takes_other_forms(read) && search(histories, read, m, OTHER_FORMS));
 }

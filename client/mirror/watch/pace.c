@@ -37,6 +37,7 @@
 #include "base/system/nofollow.h"
 #include "client/mirror/watch/watcher.h"
 #include "client/tree/local.h"
+#include "client/tree/restoring.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -381,4 +382,20 @@ pace_close(struct watcher *self)
 {
     while (self->groups)
         drop(self, self->groups);
+}
+
+/*
+ * Each of a restore's batches would otherwise become several small ones, each with its own flushes.
+ * Test: the_watcher_collects_the_files_of_a_restore_for_a_few_seconds, in restore_many_story.py.
+ */
+bool
+pace_awaits_restore(struct watcher *self)
+{
+    constexpr uint64_t longest_ms = 5000;
+
+    if (!work_is_ready(self) || !restoring_is_announced(self->plan.top_fd))
+        self->collect_ms = 0;
+    else if (self->collect_ms == 0)
+        self->collect_ms = clock_ms() + longest_ms;
+    return clock_ms() < self->collect_ms && self->flushed == self->flushes;
 }

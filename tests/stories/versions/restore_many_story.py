@@ -16,7 +16,7 @@ from support import MIB, content_if_there, content_of, files_in, needs_root, sam
 from support.buckets import store
 from support.calls import calls_of, needs_strace, server_calls, slow_down, under_strace
 from support.disks import Hanging, Mounted
-from support.folders import entries, folder, keeping, remove, set_aside, watching, whole_list
+from support.folders import await_ok, entries, folder, keeping, remove, set_aside, watching, whole_list
 from support.terminal import Terminal
 from support.trees import URI, make, on, serve
 from support.versions import moment
@@ -97,6 +97,52 @@ def test_outside_a_folder_the_writes_share_the_syncs_of_the_journal(site):
     same([file["uri"] for file in listed][:COUNT], [URI + "/" + name for name in sorted(FILES)])
     site.knarr("get", "-r", URI, "got")
     same(entries(site.path("got")), entries(source(site)))
+
+
+def received(site, actor, message):
+    return content_of(site.log.name).count(b" actor=%s message=%s\n" % (actor, message))
+
+
+def test_a_deleted_directory_needs_one_listing_and_one_read_for_each_file(site):
+    make(site, FILES)
+    serve(site, keeping(site), knarr={**folder(site, external=True), "log_level": "debug"})
+    watcher = site.start_client("folder", "watch", "source")
+    await_ok(site)
+    site.in_sync()
+    lost = lose_directory(site)
+    watcher.kill()
+    counted = {(b"router", b"STAT"): 40, (b"verifier", b"ACCESSED"): COUNT + 40}
+    before = {key: received(site, *key) for key in counted}
+    site.knarr("restore", source(site, "d"))
+    used = {key: received(site, *key) - before[key] for key in counted}
+    same(entries(source(site, "d")), lost)
+    assert all(0 < used[key] <= most for key, most in counted.items()), used
+
+
+def test_the_backup_gives_restored_files_the_inodes_of_their_versions(site):
+    watching(site, FILES)
+    inodes = {name: os.stat(on(site, "b1", name)).st_ino for name in FILES}
+    lose_directory(site)
+    site.knarr("restore", source(site, "d"))
+    site.knarr("wait")
+    same([name for name in FILES if os.stat(on(site, "b1", name)).st_ino != inodes[name]], [])
+    make(site, {"d/0/000": FILES["d/0/000"] + b", and more"})
+    site.knarr("wait")
+    site.knarr("verify", "--content")
+
+
+@pytest.mark.slow
+def test_the_watcher_collects_the_files_of_a_restore_for_a_few_seconds(site):
+    watching(site, FILES)
+    lose_directory(site)
+    began = time.monotonic()
+    restore = under_strace(site, "-etrace=linkat", "-einject=linkat:signal=STOP:when=%d" % COUNT, words=["restore", source(site, "d")])
+    try:
+        until(lambda: os.path.exists(on(site, "b1", "d/0/000")), "the watcher has stopped waiting")
+        assert time.monotonic() - began >= 5 and restore.poll() is None
+    finally:
+        subprocess.run(["pkill", "-KILL", "-P", str(restore.pid)])
+        restore.communicate()
 
 
 def test_one_bad_file_fails_alone(site):
