@@ -5,6 +5,7 @@
  *     write    new files
  *     fill     --count files "0", "1", ... below the place
  *     stat     one of these files, of which there are --files
+ *     get      likewise, with its content
  *     visible  one write at a time, until the file is in the directory --watch
  */
 
@@ -73,16 +74,41 @@ count_entry(void *context, const struct knarr_entry *entry)
 }
 
 static void
+choose_file(const struct load *self, unsigned thread, uint64_t nth, char uri[static URI_BYTES])
+{
+    snprintf(uri, URI_BYTES, "%s/%lu", self->options->place,
+        (unsigned long) ((nth * 7919 + thread * 104729) % self->options->files));
+}
+
+static void
 stat_one(void *context, unsigned thread, uint64_t nth)
 {
     struct load *self = context;
     struct knarr_result result = { 0 };
     char uri[URI_BYTES];
     uint64_t files = 0;
-    snprintf(uri, sizeof uri, "%s/%lu", self->options->place,
-        (unsigned long) ((nth * 7919 + thread * 104729) % self->options->files));
+    choose_file(self, thread, nth, uri);
     if (knarr_stat(self->connections[thread], uri, count_entry, &files, &result) != KNARR_DONE ||
         files != 1)
+        refuse(uri, &result);
+    knarr_result_clear(&result);
+}
+
+static bool
+drop_bytes(void *, const void *, size_t, uint64_t)
+{
+    return true;
+}
+
+static void
+get_one(void *context, unsigned thread, uint64_t nth)
+{
+    struct load *self = context;
+    struct knarr_result result = { 0 };
+    char uri[URI_BYTES];
+    choose_file(self, thread, nth, uri);
+    if (knarr_get(self->connections[thread], uri, 0, UINT64_MAX, drop_bytes, NULL, NULL, &result) !=
+        KNARR_DONE)
         refuse(uri, &result);
     knarr_result_clear(&result);
 }
@@ -108,6 +134,7 @@ static const struct {
     { "write", write_new },
     { "fill", write_numbered },
     { "stat", stat_one },
+    { "get", get_one },
     { "visible", write_until_visible },
 };
 
@@ -160,6 +187,6 @@ main(int argc, char **argv)
         free(self.content);
         return 0;
     }
-    fprintf(stderr, "usage: load write|fill|stat|visible [--option value]...\n");
+    fprintf(stderr, "usage: load write|fill|stat|get|visible [--option value]...\n");
     return 2;
 }
