@@ -27,3 +27,12 @@ peer_is_known(void *socket, const zmq_msg_t *frame)
         (zmq_getsockopt(socket, ZMQ_LAST_ENDPOINT, endpoint, &length) == 0 &&
             view_begins(view_of(endpoint), "inproc://"));
 }
+
+void
+peer_size_buffer(void *socket, const char *endpoint)
+{
+    const int bytes = 1 << 20;
+
+    if (strncmp(endpoint, "ipc://", strlen("ipc://")) == 0) /* TCP adapts its buffer by itself */
+        zmq_setsockopt(socket, ZMQ_SNDBUF, &bytes, sizeof bytes);
+}

@@ -33,4 +33,7 @@ void peer_choose_family(void *socket, const char *endpoint);
  */
 bool peer_is_known(void *socket, const zmq_msg_t *frame);
 
+/* Let a whole piece of a file pass an ipc:// socket with one call on each side. */
+void peer_size_buffer(void *socket, const char *endpoint);
+
 #endif

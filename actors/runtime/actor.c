@@ -157,6 +157,7 @@ host_listen(struct host *host, const char *endpoint, const char *curve_dir, size
     /* A client on this machine first learns why we drop it: see refuse(). */
     if (!view_begins(view_of(endpoint), "ipc://"))
         peer_require_handshake(zsock_resolve(socket));
+    peer_size_buffer(zsock_resolve(socket), endpoint);
     if (curve_dir && curve_authenticate(socket, curve_dir, false, &host->curve, report) != DONE) {
         zsock_destroy(&socket);
         return REFUSED;

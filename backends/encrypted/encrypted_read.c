@@ -141,30 +141,36 @@ decrypt_whole(struct content *c, struct report *report)
     char *body = c->scratch.at + CIPHER_HEADER;
     const size_t length = (size_t) c->stored - CIPHER_HEADER;
 
-    if (cipher_decrypt_part(&c->key, 0, true, body, length, report) != DONE)
+    if (cipher_decrypt_part(&c->key, 0, true, body, length, body, report) != DONE)
         return REFUSED;
     copy_range(c, body, 0, length - CIPHER_TAG);
     return DONE;
 }
 
+/* Decrypt straight into the reading. Only a segment that is wanted in part needs a copy. */
 static enum outcome
 decrypt_segments(struct content *c, struct report *report)
 {
-    const uint64_t first = c->reading->offset / c->key.segment;
-    size_t done = 0, plain_bytes = 0;
+    struct reading *reading = c->reading;
+    size_t done = 0, got = 0;
 
-    for (uint64_t number = first; done < c->scratch.length; number++) {
+    for (uint64_t number = reading->offset / c->key.segment; done < c->scratch.length; number++) {
         const size_t length = MIN(c->scratch.length - done, (size_t) c->key.segment + CIPHER_TAG);
         const bool is_last = c->fetched_from + done + length == c->stored;
-        char *segment = c->scratch.at + done;
+        const size_t skipped = done == 0 ? (size_t) (reading->offset % c->key.segment) : 0;
+        const size_t wanted = MIN(length - CIPHER_TAG - skipped, reading->length - got);
+        const bool is_whole = wanted == length - CIPHER_TAG;
+        char *segment = c->scratch.at + done, *into = (char *) reading->into + got;
 
-        if (cipher_decrypt_part(&c->key, number, is_last, segment, length, report) != DONE)
+        if (cipher_decrypt_part(&c->key, number, is_last, segment, length,
+                is_whole ? into : segment, report) != DONE)
             return REFUSED;
-        memmove(c->scratch.at + plain_bytes, segment, length - CIPHER_TAG);
-        plain_bytes += length - CIPHER_TAG;
+        if (!is_whole)
+            memcpy(into, segment + skipped, wanted);
+        got += wanted;
         done += length;
     }
-    copy_range(c, c->scratch.at, first * c->key.segment, plain_bytes);
+    reading->got = got;
     return DONE;
 }
 

@@ -384,7 +384,7 @@ file_key_erase(struct file_key *key)
 
 enum outcome
 cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, void *bytes,
-    size_t length, struct report *report)
+    size_t length, void *into, struct report *report)
 {
     const size_t plain = length - CIPHER_TAG;
     uint8_t *at = bytes, none[CIPHER_TAG];
@@ -396,12 +396,12 @@ cipher_decrypt_part(const struct file_key *key, uint64_t number, bool is_last, v
         return report_damage(report, "it is truncated");
     cipher = cipher_algorithm(key, number, is_last, false);
     is_right = EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, CIPHER_TAG, at + plain) == 1 &&
-        (plain == 0 || EVP_CipherUpdate(cipher, at, &done, at, (int) plain) == 1) &&
+        (plain == 0 || EVP_CipherUpdate(cipher, into, &done, at, (int) plain) == 1) &&
         EVP_CipherFinal_ex(cipher, none, &done) == 1;
     EVP_CIPHER_CTX_free(cipher);
     if (is_right)
         return DONE;
-    OPENSSL_cleanse(bytes, length);
+    OPENSSL_cleanse(into, plain);
     if (key->segment > 0)
         return report_set(report, REFUSED, CAUSE_DAMAGED,
             "the encrypted file is damaged: its bytes from %ju on are not what was written",

@@ -70,11 +70,11 @@ void file_key_rewrap(struct keys *, const char *path, const struct file_key *,
     struct bytes *header);
 
 /*
- * Decrypt a segment, or the whole content of a LAYOUT_WHOLE file, in place. The tag is at the end.
- * After a failure, the bytes are erased.
+ * Decrypt a segment, or the whole content of a LAYOUT_WHOLE file. The tag is at the end. `into`
+ * gets the plain bytes, and may be equal to `bytes`. After a failure, they are erased.
  */
 enum outcome cipher_decrypt_part(const struct file_key *, uint64_t number, bool is_last,
-    void *bytes, size_t length, struct report *);
+    void *bytes, size_t length, void *into, struct report *);
 
 /*
  * Decrypt a part of a LAYOUT_WHOLE file in place, from `offset` of the content. There is no

@@ -83,7 +83,7 @@ decrypt_segment(struct decryptor *decryptor, char *at, size_t length, bool is_la
     struct bytes *out, struct report *report)
 {
     enum outcome outcome =
-        cipher_decrypt_part(&decryptor->key, decryptor->number++, is_last, at, length, report);
+        cipher_decrypt_part(&decryptor->key, decryptor->number++, is_last, at, length, at, report);
 
     if (outcome == DONE)
         bytes_add(out, (struct view){ at, length - CIPHER_TAG });

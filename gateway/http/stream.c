@@ -19,8 +19,9 @@
 #include <assert.h>
 #include <pthread.h>
 #include <string.h>
+#include <sys/param.h>
 
-enum { BLOCK_BYTES = 64 << 10 };
+enum { BLOCK_BYTES_MIN = 64 << 10, BLOCKS_IN_PIECE = 2 };
 
 enum state { IS_RUNNING, HAS_ENDED, HAS_FAILED };
 
@@ -45,10 +46,21 @@ struct streamer {
 
 #define STREAMER_OF(job_) ((struct streamer *) ((char *) (job_) -offsetof(struct streamer, job)))
 
+/* Return the size of the library's buffer. Each block costs a send and a turn of the loop. */
+static size_t
+block_bytes(const struct streamer *self)
+{
+    if (self->stream.is_quick)
+        return self->capacity;
+    if (self->stream.size == KNARR_SIZE_UNKNOWN || self->stream.size <= self->capacity)
+        return BLOCK_BYTES_MIN;
+    return MAX(self->capacity / BLOCKS_IN_PIECE, BLOCK_BYTES_MIN);
+}
+
 size_t
 streamer_bytes(const struct streamer *self)
 {
-    const size_t buffers = 2 * self->capacity + (self->stream.is_quick ? 0 : BLOCK_BYTES);
+    const size_t buffers = 2 * self->capacity + (self->stream.is_quick ? 0 : block_bytes(self));
 
     return self->stream.size < buffers / 2 ? 2 * (size_t) self->stream.size : buffers;
 }
@@ -248,6 +260,5 @@ streamer_response(struct streamer *take_streamer)
     const uint64_t size = take_streamer->stream.size;
 
     return MHD_create_response_from_callback(size == KNARR_SIZE_UNKNOWN ? MHD_SIZE_UNKNOWN : size,
-        take_streamer->stream.is_quick ? take_streamer->capacity : BLOCK_BYTES, on_take,
-        take_streamer, on_free);
+        block_bytes(take_streamer), on_take, take_streamer, on_free);
 }
