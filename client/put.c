@@ -421,12 +421,12 @@ put_poll(struct put *self)
 }
 
 int
-put_descriptor(const struct put *self)
+put_descriptor(const struct knarr *session)
 {
     int fd = -1;
     size_t size = sizeof fd;
 
-    zmq_getsockopt(self->session->socket, ZMQ_FD, &fd, &size);
+    zmq_getsockopt(session->socket, ZMQ_FD, &fd, &size);
     return fd;
 }
 

@@ -82,7 +82,7 @@ struct put *put_begin(struct knarr *, const char *uri, struct view content,
 
 /* Check for the answer. Never waits. Call before each wait for the descriptor. */
 enum put_state put_poll(struct put *);
-int put_descriptor(const struct put *);
+int put_descriptor(const struct knarr *);
 
 /*
  * Finish the write. The result is the same as from knarr_write. Another thread may make this call.

@@ -78,6 +78,8 @@ answer_stat(struct request *r)
         request_failed(r, outcome, &report);
         return;
     }
+    if (r->lookup.reads && read_for_stat(r, &entry, r->lookup.is_detailed ? &attributes : nullptr))
+        return;
     path_to_uri(view_of(r->path), uri);
     message = entry_message(uri, &entry);
     if (r->lookup.is_detailed) {
@@ -386,6 +388,7 @@ on_stat(void *arg, struct envelope *envelope)
     if (!r || !request_paths(r, m->uri, view_of("")))
         return;
     r->lookup.is_detailed = m->detailed;
+    r->lookup.reads = m->reads;
     request_run(r, answer_stat);
 }
 

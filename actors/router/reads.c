@@ -74,7 +74,8 @@ source_of(const struct conf *conf, uint64_t served_by)
 }
 
 static void
-send_content(struct request *r, const struct message_read_response *found, struct body *take_body)
+send_content(struct request *r, const struct message_read_response *found, struct view attributes,
+    struct body *take_body)
 {
     const struct entry entry = { .size = found->size,
         .mtime_ns = found->mtime_ns,
@@ -107,7 +108,8 @@ send_content(struct request *r, const struct message_read_response *found, struc
                 .mtime_ns = found->mtime_ns,
                 .source = view_of(source->name),
                 .stale_ms = found->stale_ms,
-                .seq = found->seq } },
+                .seq = found->seq,
+                .attributes = attributes } },
         take_body);
 }
 
@@ -120,7 +122,7 @@ read_answered(struct request *r, const struct message_read_response *m, struct b
     if (m->outcome != DONE)
         read_failed(r, m->outcome, &report);
     else
-        send_content(r, m, body);
+        send_content(r, m, view_of(""), body);
 }
 
 /* ---- requests ------------------------------------------------------------------------------- */
@@ -157,11 +159,11 @@ is_small_local_read(const struct request *r, const struct entry *entry)
 }
 
 /*
- * Read a small file in the router's thread. Leave every other case to the reader, which can compare
- * the hash and ask a backup.
+ * Answer with a small file that the router's thread has read. Return false in every other case, which
+ * needs the reader, because that can compare the hash and ask a backup.
  */
-static void
-read_here(struct request *r)
+static bool
+answer_here(struct request *r, const struct entry *entry, struct view attributes)
 {
     struct router *self = r->router;
     struct reading reading = { .path = r->path,
@@ -170,28 +172,34 @@ read_here(struct request *r)
         .length = r->read.length < SMALL_READ_BYTES ? (size_t) r->read.length : SMALL_READ_BYTES,
         .is_bounded = true };
     struct report report;
-    struct entry entry;
     struct body body;
-    const enum outcome outcome = request_lookup(r, r->path, &entry, &report);
 
-    if (outcome != DONE) {
-        read_failed(r, outcome, &report);
-        return;
-    }
-    if (!is_small_local_read(r, &entry) ||
+    if (!is_small_local_read(r, entry) ||
         backend_read(self->primary_kind, self->primary, &reading, &report) != DONE ||
-        reading.is_unchecked || !file_fits(&r->step.file, &reading.entry)) {
-        read_by_reader(r);
-        return;
-    }
+        reading.is_unchecked || !file_fits(&r->step.file, &reading.entry))
+        return false;
     body_copy(&body, (struct view){ reading.into, reading.got });
     send_content(r,
         &(struct message_read_response){ .offset = r->read.offset,
-            .size = entry.size,
-            .version = entry.version,
-            .mode = entry.mode,
-            .mtime_ns = entry.mtime_ns },
-        &body);
+            .size = entry->size,
+            .version = entry->version,
+            .mode = entry->mode,
+            .mtime_ns = entry->mtime_ns },
+        attributes, &body);
+    return true;
+}
+
+static void
+read_here(struct request *r)
+{
+    struct report report;
+    struct entry entry;
+    const enum outcome outcome = request_lookup(r, r->path, &entry, &report);
+
+    if (outcome != DONE)
+        read_failed(r, outcome, &report);
+    else if (!answer_here(r, &entry, view_of("")))
+        read_by_reader(r);
 }
 
 static bool
@@ -202,6 +210,18 @@ needs_reader(const struct request *r)
     const bool continues_download = r->read.version != 0 && r->read.offset > 0;
 
     return has_choice || r->router->is_slow || !is_ordinary || continues_download;
+}
+
+/* A STAT has no queue, and may describe the top of a private folder. So it must check for both. */
+bool
+read_for_stat(struct request *r, const struct entry *entry, const struct attributes *attributes)
+{
+    r->read = (struct read_args){ .length = UINT64_MAX,
+        .asks_backups = r->router->conf->has_read_backups };
+    return !entry->is_directory && !needs_reader(r) && r->session &&
+        !session_is_blocked(r->session) &&
+        !privacy_top_of(bytes_view(&r->session->closed), view_of(r->path)) &&
+        answer_here(r, entry, attributes ? attributes_if_valid(attributes) : view_of(""));
 }
 
 static uint64_t

@@ -97,6 +97,7 @@ struct lookup_state {
 
     bool needs_whole_tree; /* a LIST_PAST for the state of a tree */
     bool is_detailed;      /* of a STAT */
+    bool reads;            /* likewise */
     uint64_t size;         /* of an EXPLAIN */
     uint64_t readers;      /* of an EXPLAIN: the backups that may answer a READ */
 };

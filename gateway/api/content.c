@@ -3,6 +3,7 @@
  */
 
 #include "gateway/api/content.h"
+#include "base/disk.h"
 #include "base/memory.h"
 #include "gateway/api/api.h"
 #include "gateway/api/decode.h"
@@ -12,6 +13,7 @@
 #include "gateway/files/download.h"
 #include "gateway/http/quick.h"
 #include "gateway/request/answer.h"
+#include "gateway/server/cache.h"
 #include "gateway/server/direct.h"
 #include "gateway/server/wait.h"
 #include "gateway/wire/text.h"
@@ -21,7 +23,10 @@
 
 /* ---- reading ----------------------------------------------------------------------------- */
 
-enum { TEXT_COPIES = 4 }; /* as read, as decoded, as a value of JSON, and as sent */
+enum {
+    TEXT_COPIES = 4,             /* as read, as decoded, as a value of JSON, and as sent */
+    QUICK_TEXT_BYTES = 64 << 10, /* that an HTTP thread turns into JSON */
+};
 
 struct reading {
     struct request *request;
@@ -101,6 +106,28 @@ content_load(struct request *request, const char *uri, struct bytes *text)
     return false;
 }
 
+/* Load a small file in the HTTP thread.  False: there is no answer yet. */
+static bool
+load_quickly(struct request *request, const char *uri, struct bytes *text)
+{
+    struct opened_file file;
+
+    if (!cache_open_or_peek(request, uri, PEEK_CONTENT, &file))
+        return false;
+    const size_t size = (size_t) file.stat.st_size;
+
+    if (file.content) {
+        bytes_add(text, (struct view){ file.content, size });
+        return true;
+    }
+    const bool is_read = file.stat.st_size <= QUICK_TEXT_BYTES &&
+        direct_read(request, file.fd, bytes_more(text, size + 1), size, 0) == (ssize_t) size;
+
+    text->length = is_read ? size : 0;
+    disk->close(file.fd);
+    return is_read;
+}
+
 void
 content_read(struct request *request)
 {
@@ -109,7 +136,8 @@ content_read(struct request *request)
     const char *uri;
 
     if (request_text(request, "uri", &uri) && request_number(request, "offset", &offset) &&
-        request_number(request, "limit", &limit) && content_load(request, uri, &text))
+        request_number(request, "limit", &limit) &&
+        (request->knarr ? content_load : load_quickly)(request, uri, &text))
         answer_result(request,
             decode_text(lines_of(text.at ? bytes_view(&text) : view_of(""), offset, limit)));
     bytes_free(&text);

@@ -2,13 +2,17 @@
  * fs - /api/v1/fs: operations on directories and whole files.
  */
 
+#include "base/disk.h"
 #include "base/memory.h"
+#include "base/mtime.h"
 #include "gateway/api/api.h"
 #include "gateway/api/entries.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
 #include "gateway/files/copy.h"
+#include "gateway/http/quick.h"
 #include "gateway/request/answer.h"
+#include "gateway/server/direct.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/wait.h"
 #include "gateway/users/access.h"
@@ -16,7 +20,7 @@
 
 #include <string.h>
 
-enum { NODES_MAX = 100000, LEVELS_OF_LS = 3, COUNTED_MAX = 10000, MERGE_DEPTH_MAX = 32 };
+enum { ENTRIES_MAX = 100000, LEVELS_OF_LS = 3, COUNTED_MAX = 10000, MERGE_DEPTH_MAX = 32 };
 
 /* ---- ls and tree ------------------------------------------------------------------------- */
 
@@ -36,11 +40,11 @@ read_page(struct request *request, struct entries *entries)
         !request_number(request, "node_limit", &limit) || !request_number(request, "limit", &limit))
         return false;
     entries->offset = offset > 0 ? (size_t) offset : 0;
-    entries->limit = limit >= 0 && limit < NODES_MAX ? (size_t) limit : NODES_MAX;
-    if (entries->offset <= 100 * NODES_MAX)
+    entries->limit = limit >= 0 && limit < ENTRIES_MAX ? (size_t) limit : ENTRIES_MAX;
+    if (entries->offset <= 100 * ENTRIES_MAX)
         return true;
     answer_error(request, CAUSE_INVALID_ARGUMENT, NULL, "an offset beyond %d is refused",
-        100 * NODES_MAX);
+        100 * ENTRIES_MAX);
     return false;
 }
 
@@ -146,6 +150,30 @@ find_entry(struct request *request, const char *uri, struct entry *entry,
     return entry->uri;
 }
 
+/* Describe a file in the HTTP thread.  False: there is no answer yet. */
+static bool
+find_file_quickly(struct request *request, const char *uri, struct entry *entry)
+{
+    struct stat found;
+    const int fd = direct_open(request, uri, &found);
+    const struct peeked *peeked = fd < 0 ? quick_peek(request, uri, PEEK_ENTRY) : nullptr;
+
+    if (fd >= 0) {
+        disk->close(fd);
+        *entry = (struct entry){ .mode = found.st_mode & ACCESSPERMS,
+            .size = (uint64_t) found.st_size,
+            .mtime_ns = mtime_of(&found.st_mtim) };
+    } else if (peeked) {
+        *entry = (struct entry){ .mode = peeked->mode,
+            .size = peeked->size,
+            .mtime_ns = peeked->mtime_ns };
+    } else {
+        return false;
+    }
+    entry->uri = request_canonical(request, uri);
+    return true;
+}
+
 void
 fs_stat(struct request *request)
 {
@@ -156,7 +184,10 @@ fs_stat(struct request *request)
 
     if (!request_text(request, "uri", &uri))
         return;
-    if (find_entry(request, uri, &entry, &result)) {
+    if (!request->knarr) {
+        if (find_file_quickly(request, uri, &entry))
+            answer_result(request, entry_json(request, &entry, 0, &form));
+    } else if (find_entry(request, uri, &entry, &result)) {
         answer_result(request, entry_json(request, &entry, 0, &form));
         knarr_result_clear(&result);
     } else {

@@ -199,7 +199,7 @@ open_file(struct request *request, struct file *file)
     struct knarr_result result;
     struct opened_file opened;
 
-    if (cache_open(request, file->uri, &opened)) {
+    if (cache_open_or_peek(request, file->uri, PEEK_CONTENT, &opened)) {
         file->fd = opened.fd;
         file->content = opened.content;
         file->size = (uint64_t) opened.stat.st_size;

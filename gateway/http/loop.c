@@ -21,14 +21,14 @@
 enum {
     IDLE_SECONDS = 120,
     HEADER_BYTES = 32 << 10, /* for each connection: the headers, and a part of a body */
-    WRITES_MAX = 32,         /* of a loop, including the writes that jobs have taken over */
-    HANDOVER_MS = 500,       /* until a job takes over a write */
+    QUICKS_MAX = 32,         /* of a loop, including those that jobs have taken over */
+    HANDOVER_MS = 500,       /* until a job takes over the wait */
     POLL_MS = 100,           /* between two looks for a ping, if the loop never sleeps */
 };
 
 struct quick {
     struct knarr *session;
-    struct put *put;
+    struct put *put; /* NULL: the exchange has a peek */
     char *uri;
     quick_end *end;
     uint64_t handover_ms;
@@ -42,9 +42,9 @@ struct loop {
     int wakeup;       /* an eventfd, for jobs */
     bool has_resumed; /* the library has work without an event */
     bool is_quiesced; /* it accepts no more connections */
-    struct exchange *watched[WRITES_MAX];
+    struct exchange *watched[QUICKS_MAX];
     size_t count;
-    atomic_size_t writes; /* each write holds a session */
+    atomic_size_t quicks; /* each holds a session */
 
     atomic_int ping_input; /* the socket, in the first loop; or -1 */
     atomic_bool has_ping;
@@ -55,81 +55,139 @@ struct loop {
 
 static _Thread_local struct loop *current_loop;
 
-/* ---- quick writes ------------------------------------------------------------------------ */
+/* ---- quick requests ---------------------------------------------------------------------- */
+
+/* Take a session for a request to the server. False: a job must make the request. */
+static bool
+quick_init(struct quick *self, struct request *request, const char *uri)
+{
+    assert(current_loop && !request->knarr);
+    *self = (struct quick){ .may_have_answer = true, .handover_ms = clock_ms() + HANDOVER_MS };
+    if (current_loop->quicks < QUICKS_MAX)
+        self->session = session_take_idle(request->gateway->sessions, &request->identity);
+    if (!self->session)
+        return false;
+    self->uri = view_dup(view_of(uri));
+    current_loop->quicks++;
+    return true;
+}
+
+static void
+release_session(struct quick *self, struct request *request)
+{
+    session_return(request->gateway->sessions, &self->session, request->identity.account,
+        request->identity.user);
+    request->exchange->loop->quicks--;
+}
+
+/* Let the loop wait for the answer, if the request was sent. */
+static void
+watch_quick(struct quick *self, struct request *request, bool is_sent)
+{
+    if (!is_sent) {
+        release_session(self, request);
+        free(self->uri);
+        return;
+    }
+    request->exchange->quick = memory_copy(self, sizeof *self);
+    current_loop->watched[current_loop->count++] = request->exchange;
+}
 
 void
 quick_write(struct request *request, const char *uri, struct view content,
     const struct knarr_write_options *options, quick_end *end)
 {
-    const struct identity *who = &request->identity;
-    struct sessions *sessions = request->gateway->sessions;
-    struct quick quick = { .end = end, .may_have_answer = true };
+    struct quick quick;
 
-    assert(current_loop && !request->knarr);
-    if (current_loop->writes < WRITES_MAX)
-        quick.session = session_take_idle(sessions, who);
-    if (!quick.session)
+    if (!quick_init(&quick, request, uri))
         return;
-    quick.uri = view_dup(view_of(uri));
+    quick.end = end;
     quick.put = put_begin(quick.session, quick.uri, content, options);
-    if (!quick.put) {
-        session_return(sessions, &quick.session, who->account, who->user);
-        free(quick.uri);
-        return;
+    watch_quick(&quick, request, quick.put);
+}
+
+/* Return true if the server keeps its files at hand. Otherwise a peek would only add a request. */
+static bool
+is_worth_a_peek(const struct gateway *gateway)
+{
+    return strcmp(gateway->conf->primary.kind, "local") == 0 && !gateway->conf->has_read_backups &&
+        gateway->root < 0 && !gateway->board;
+}
+
+const struct peeked *
+quick_peek(struct request *request, const char *uri, enum peek_depth depth)
+{
+    struct exchange *exchange = request->exchange;
+    struct quick quick;
+
+    if (request->knarr || exchange->quick || !is_worth_a_peek(request->gateway))
+        return nullptr;
+    if (exchange->peek)
+        return peek_file(exchange->peek);
+    if (quick_init(&quick, request, uri)) {
+        exchange->peek = peek_begin(quick.session, quick.uri, depth);
+        watch_quick(&quick, request, exchange->peek);
     }
-    quick.handover_ms = clock_ms() + HANDOVER_MS;
-    request->exchange->quick = memory_copy(&quick, sizeof quick);
-    current_loop->writes++;
-    current_loop->watched[current_loop->count++] = request->exchange;
+    return nullptr;
 }
 
 static void
-end_write(struct job *job)
+end_quick(struct job *job)
 {
     struct exchange *exchange = EXCHANGE_OF(job);
     struct request *request = &exchange->request;
     struct quick *quick = exchange->quick;
+    const bool is_write = quick->put;
     struct knarr_result result;
 
-    put_end(&quick->put, &result);
-    session_return(request->gateway->sessions, &quick->session, request->identity.account,
-        request->identity.user);
-    exchange->loop->writes--;
-    quick->end(request, quick->uri, &result);
+    if (is_write)
+        put_end(&quick->put, &result);
+    else
+        peek_end(exchange->peek);
+    release_session(quick, request);
+    if (is_write)
+        quick->end(request, quick->uri, &result);
     free(quick->uri);
     free(quick);
     exchange->quick = NULL;
-    exchange_resume(exchange);
+    if (is_write)
+        exchange_resume(exchange);
+    else
+        loop_resume(exchange->loop, exchange->connection); /* which calls the handler again */
 }
 
 /*
- * End an answered write, or hand a late write to a job.  False: the loop continues to watch the
- * write.
+ * End an answered request, or hand a late one to a job.  False: the loop continues to watch the
+ * request.
  */
 static bool
-poll_write(struct exchange *exchange, uint64_t now_ms)
+poll_quick(struct exchange *exchange, uint64_t now_ms)
 {
     struct quick *quick = exchange->quick;
-    const enum put_state state = quick->may_have_answer ? put_poll(quick->put) : PUT_SENT;
+    enum put_state state = PUT_SENT;
 
+    if (quick->may_have_answer)
+        state = quick->put ? put_poll(quick->put) : peek_poll(exchange->peek);
     quick->may_have_answer = false;
     if (state == PUT_SENT && now_ms < quick->handover_ms)
         return false;
-    exchange->job.run = end_write;
+    exchange->job.run = end_quick;
     if (state == PUT_ANSWERED)
-        end_write(&exchange->job);
-    else
+        end_quick(&exchange->job);
+    else if (quick->put)
         jobs_add(exchange->request.gateway->jobs, &exchange->job);
+    else
+        exchange_add_job(exchange, &exchange->job);
     return true;
 }
 
 static void
-poll_writes(struct loop *self)
+poll_quicks(struct loop *self)
 {
     const uint64_t now_ms = self->count > 0 ? clock_ms() : 0;
 
     for (size_t i = self->count; i-- > 0;)
-        if (poll_write(self->watched[i], now_ms))
+        if (poll_quick(self->watched[i], now_ms))
             self->watched[i] = self->watched[--self->count];
 }
 
@@ -205,7 +263,7 @@ sleep_ms(struct loop *self, int max_ms)
 static void
 await_events(struct loop *self, int max_ms)
 {
-    struct pollfd all[4 + WRITES_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 },
+    struct pollfd all[4 + QUICKS_MAX] = { { self->epoll, POLLIN, 0 }, { self->wakeup, POLLIN, 0 },
         { self->ping_input, POLLIN, 0 }, { self->admission.epoll, POLLIN, 0 } };
     struct pollfd *answers = all + 4;
     const uint64_t now_ms = clock_ms();
@@ -216,7 +274,7 @@ await_events(struct loop *self, int max_ms)
         return;
     self->polled_ms = now_ms;
     for (size_t i = 0; i < self->count; i++)
-        answers[i] = (struct pollfd){ put_descriptor(self->watched[i]->quick->put), POLLIN, 0 };
+        answers[i] = (struct pollfd){ put_descriptor(self->watched[i]->quick->session), POLLIN, 0 };
     poll(all, 4 + self->count, timeout_ms);
     for (size_t i = 0; i < self->count; i++)
         self->watched[i]->quick->may_have_answer = answers[i].revents != 0;
@@ -253,11 +311,11 @@ run_thread(void *context)
         has_ping = atomic_exchange(&self->has_ping, false);
         if (self->admission.gateway->is_draining && !self->is_quiesced)
             stop_accepting(self);
-        poll_writes(self);
+        poll_quicks(self);
         self->has_resumed = false;
         admission_discard(&self->admission);
         MHD_run(self->daemon);
-        poll_writes(self); /* the first poll of new writes */
+        poll_quicks(self); /* the first poll of new requests */
         if (has_ping)
             pass_ping(self);
     }

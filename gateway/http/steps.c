@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/memory.h"
+#include "client/peek.h"
 #include "gateway/http/admission.h"
 #include "gateway/http/loop.h"
 #include "gateway/http/stream.h"
@@ -116,6 +117,7 @@ exchange_drop(struct exchange *self)
     if (atomic_fetch_sub(&self->users, 1) > 1)
         return;
     answer_fini(&self->answer);
+    peek_free(&self->peek);
     relay_free(&self->request);
     self->protocol->end(&self->request);
     atomic_fetch_sub(&self->request.gateway->buffered, self->buffered);
@@ -597,6 +599,8 @@ exchange_continue(void *gateway, struct MHD_Connection *connection, const char *
     if (is_quick(self) && credential_is_current(&self->request)) {
         if (has_parameters(self))
             call_handler(self);
+        if (!self->quick)
+            peek_free(&self->peek);
         hold_answer(self);
         if (self->answer.status != 0)
             return respond(self);

@@ -18,6 +18,7 @@
 
 struct streamer;
 struct quick;
+struct peek;
 
 struct answer {
     int status; /* 0: no answer yet */
@@ -43,7 +44,8 @@ struct exchange {
     const struct route *route;
     struct job job;
     void (*run)(struct job *); /* the job before authentication, if its turn comes in time */
-    struct quick *quick;       /* a write under way, or NULL: gateway/http/quick.h */
+    struct quick *quick;       /* a request to the server, or NULL: gateway/http/quick.h */
+    struct peek *peek;         /* of quick_peek(), until the handler has seen it */
     struct answer answer;
     size_t held;          /* bytes of request_hold() */
     size_t buffered;      /* bytes that count in the gateway's sum */

@@ -20,8 +20,8 @@ enum {              /* flags of a route */
     NO_SESSION = 8, /* a job that may block, but needs no server */
     /*
      * If the body is small, the HTTP thread calls the handler first, without a session.  The
-     * handler must not block then.  Without an answer or a quick_write(), a job calls the handler
-     * again.
+     * handler must not block then.  Without an answer or a call of gateway/http/quick.h, a job calls
+     * the handler again.
      */
     QUICK = 16,
     BY_LINK = 32, /* a signature takes the place of the key: gateway/users/link.h */

@@ -3,6 +3,8 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/mtime.h"
+#include "gateway/http/quick.h"
 #include "gateway/server/direct.h"
 
 #include <xxhash.h>
@@ -66,4 +68,20 @@ cache_open(struct request *request, const char *uri, struct opened_file *file)
     }
     *file = (struct opened_file){ slot->stat, -1, slot->attributes, slot->content };
     return true;
+}
+
+bool
+cache_open_or_peek(struct request *request, const char *uri, enum peek_depth depth,
+    struct opened_file *file)
+{
+    if (cache_open(request, uri, file))
+        return true;
+    const struct peeked *found =
+        strcmp(request->method, "GET") == 0 ? quick_peek(request, uri, depth) : nullptr;
+
+    if (found)
+        *file = (struct opened_file){ { .st_size = (off_t) found->size,
+                                          .st_mtim = mtime_timespec(found->mtime_ns) },
+            -1, found->attributes, found->content };
+    return found;
 }

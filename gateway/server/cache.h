@@ -10,17 +10,23 @@
  * eight.  Each thread has its own cache of at most 5 MiB.
  */
 
+#include "client/peek.h"
 #include "gateway/request/request.h"
 
 #include <sys/stat.h>
 
 struct opened_file {
     struct stat stat;
-    int fd;                           /* of direct_open(); -1 if the file is in the cache */
-    const char *attributes, *content; /* from the cache, valid until the next call; or NULL */
+    int fd;                           /* of direct_open(); -1 if the file is in memory */
+    const char *attributes, *content; /* in memory, valid until the next call; or NULL */
 };
 
 /* Like direct_open(). Only a GET in an HTTP thread uses the cache. False: ask the server. */
 bool cache_open(struct request *, const char *uri, struct opened_file *);
+/*
+ * The same for a handler, whose GET may also take a quick_peek() (gateway/http/quick.h). That fills
+ * only the size and the time of `stat`.
+ */
+bool cache_open_or_peek(struct request *, const char *uri, enum peek_depth, struct opened_file *);
 
 #endif

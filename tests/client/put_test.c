@@ -331,9 +331,9 @@ forget_once(struct fake *fake, const struct message *message, struct view body)
 }
 
 static enum put_state
-await_put(struct put *put)
+await_put(struct knarr *knarr, struct put *put)
 {
-    struct pollfd answer = { put_descriptor(put), POLLIN, 0 };
+    struct pollfd answer = { put_descriptor(knarr), POLLIN, 0 };
 
     for (int i = 0; i < 100 && put_poll(put) == PUT_SENT; i++)
         check(poll(&answer, 1, 60000) == 1);
@@ -354,7 +354,7 @@ a_write_in_steps_survives_an_evicted_session(void)
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         struct put *put = put_begin(knarr, uri, view_of("a"), NULL);
 
-        check(put && await_put(put) == states[i]);
+        check(put && await_put(knarr, put) == states[i]);
         check(put_end(&put, &result) == KNARR_DONE);
     }
     knarr_close(&knarr);

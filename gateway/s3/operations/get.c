@@ -42,7 +42,7 @@ open_direct(struct call *call, struct object *self, const char **content)
     struct opened_file file;
 
     *self = (struct object){ .exists = true, .uri = uri };
-    if (is_file && cache_open(call->request, uri, &file)) {
+    if (is_file && cache_open_or_peek(call->request, uri, PEEK_CONTENT_AND_ATTRIBUTES, &file)) {
         call->reply.fd = file.fd;
         *content = file.content;
         self->attributes =
