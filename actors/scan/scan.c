@@ -3,6 +3,7 @@
 #include "actors/encryption/file_header.h"
 #include "backends/place/aside.h"
 #include "backends/place/place.h"
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/memory.h"
 #include "base/mtime.h"
@@ -34,13 +35,14 @@ struct level {
 
 struct scanner {
     struct scan_source source;
-    struct message_scan order; /* without `after` */
+    struct message_scan order; /* without `after` and `top` */
     struct fibers fibers;
     struct level *levels;
     struct flat_listing flat;
     struct bytes rows, seen;
     size_t row; /* the offset of the next path in `rows` */
     char after[PATH_BYTES_MAX + 1];
+    char top[PATH_BYTES_MAX + 1]; /* "": the whole place */
     uint64_t files, bytes;
     uint64_t turn_ms, reported_ms; /* the start of this turn or the next; the last SCANNED */
     bool may_report;
@@ -60,6 +62,7 @@ struct comparison {
     struct blocking place;
     struct expected expected;
     bool is_listed;
+    bool is_always_reported;
     struct entry entry;
     struct message_seen seen;
     const char *path;
@@ -412,7 +415,8 @@ compare_job(struct fiber *fiber, void *scanner, void *take_comparison, struct re
     seen->is_directory = comparison->entry.is_directory;
     seen->origin = view_of(comparison->expected.origin);
     seen->is_explained = comparison->expected.is_explained;
-    if (seen->kind != NO_DIFFERENCE || seen->has_header || seen->etag != 0)
+    if (seen->kind != NO_DIFFERENCE || seen->has_header || seen->etag != 0 ||
+        (comparison->is_always_reported && kind == NO_DIFFERENCE))
         message_append(&(struct message){ .tag = SEEN, .seen = *seen }, &self->seen);
     if (comparison->expected.kind == EXPECT_FILE && !comparison->expected.is_uncounted) {
         self->files++;
@@ -434,17 +438,44 @@ level_free(struct scanner *self, struct level *level)
     free(level);
 }
 
+static bool
+is_above_top(const struct scanner *self, const char *path)
+{
+    return self->top[0] && path_is_under(view_of(self->top), view_of(path));
+}
+
+/* Make a page with the one name of the directory that leads to the top. */
+static enum outcome
+look_towards_top(const struct scanner *self, struct blocking place, struct level *level,
+    struct report *report)
+{
+    const size_t start = level->directory[1] ? strlen(level->directory) + 1 : 1;
+    AUTO_FREE char *path = memory_copy(self->top, start + strcspn(self->top + start, "/"));
+    struct lookup lookup = { .path = path };
+    const enum outcome outcome = blocking_lookup(place, &lookup, report);
+
+    level->page.has_more = false;
+    if (outcome == DONE)
+        names_add(&level->page, path + start, &lookup.entry);
+    else if (report->cause == CAUSE_INVALID_PATH && (place.kind->traits & HAS_NO_NETWORK))
+        names_add(&level->page, path + start, &(struct entry){ .is_special = true });
+    else if (!cause_is_absent(report->cause))
+        return outcome;
+    return DONE;
+}
+
 static void
 list_page(struct scanner *self, struct blocking place, struct level *level)
 {
+    const struct listing listing = { .path = level->directory,
+        .limit = PAGE_NAMES,
+        .shows_special = true,
+        .sweeps = true,
+        .flat = &self->flat };
     struct report report;
-    const enum outcome outcome = blocking_list(place,
-        &(struct listing){ .path = level->directory,
-            .limit = PAGE_NAMES,
-            .shows_special = true,
-            .sweeps = true,
-            .flat = &self->flat },
-        &level->page, &report);
+    const enum outcome outcome = is_above_top(self, level->directory)
+        ? look_towards_top(self, place, level, &report)
+        : blocking_list(place, &listing, &level->page, &report);
 
     level->at = 0;
     if (outcome != DONE && !level->directory[1])
@@ -521,14 +552,43 @@ first_level(const struct scanner *self)
 /* ---- the merge ----------------------------------------------------------------------------- */
 
 static void
-load_rows(struct scanner *self, struct fiber *fiber, const char *after)
+ask_for_rows(struct scanner *self, struct fiber *fiber, const char *after)
 {
     struct report report;
 
-    self->rows.length = self->row = 0;
-    if (self->order.depth > SCAN_EXTRAS &&
-        self->source.paths(self->source.owner, fiber, after, &self->rows, &report) != DONE)
+    if (self->source.paths(self->source.owner, fiber, after, &self->rows, &report) != DONE)
         self->failure = report;
+}
+
+/* Begin with the top and its parents, whether they have rows or not, and end with the top's tree. */
+static void
+load_rows_of_top(struct scanner *self, struct fiber *fiber, const char *after)
+{
+    const struct view top = view_of(self->top);
+    AUTO_FREE char *start = memory_print("%s/", self->top);
+    size_t end = 0;
+
+    for (size_t length = strlen(after) + 1; length <= top.length; length++)
+        if (length > 1 && (length == top.length || top.at[length] == '/')) {
+            bytes_add(&self->rows, (struct view){ top.at, length });
+            bytes_add(&self->rows, (struct view){ "", 1 });
+        }
+    if (self->rows.length > 0)
+        return;
+    ask_for_rows(self, fiber, strcmp(after, start) > 0 ? after : start);
+    while (end < self->rows.length && path_is_under(view_of(self->rows.at + end), top))
+        end += strlen(self->rows.at + end) + 1;
+    self->rows.length = end;
+}
+
+static void
+load_rows(struct scanner *self, struct fiber *fiber, const char *after)
+{
+    self->rows.length = self->row = 0;
+    if (self->top[0])
+        load_rows_of_top(self, fiber, after);
+    else if (self->order.depth > SCAN_EXTRAS)
+        ask_for_rows(self, fiber, after);
 }
 
 /* Take the next path of the rows and the listing. False at the end. */
@@ -579,31 +639,24 @@ note_special(struct scanner *self, const char *path)
             &self->seen);
 }
 
-static void
-visit(struct scanner *self, struct blocking place, const struct merged *next)
+static struct comparison *
+comparison_new(struct scanner *scanner, struct blocking place, const char *path)
 {
-    const char *path = next->path;
-    struct comparison *comparison = memory_new(sizeof *comparison + strlen(path) + 1);
-    const struct expected *expected = &comparison->expected;
-    const bool is_ours =
-        expect(self, place.fiber, path, &comparison->expected) && expected->kind != EXPECT_SKIPPED;
-    const bool is_stray = is_ours && next->entry.is_special && !must_exist(self, expected);
+    struct comparison *self = memory_new(sizeof *self + strlen(path) + 1);
 
-    comparison->scanner = self;
-    comparison->place = place;
-    comparison->is_listed = next->is_listed && !next->entry.is_special;
-    comparison->entry = next->entry;
-    comparison->path = strcpy((char *) (comparison + 1), path);
-    if (is_ours && next->entry.is_directory)
-        enter(self, place, path);
-    if (is_stray)
-        note_special(self, path);
-    if (!is_ours || is_stray || !needs_comparison(self, next, expected))
-        free(comparison);
-    else if (place.kind->traits & HAS_NO_NETWORK)
-        compare_job(place.fiber, self, comparison, NULL);
+    self->scanner = scanner;
+    self->place = place;
+    self->path = strcpy((char *) (self + 1), path);
+    return self;
+}
+
+static void
+comparison_start(struct comparison *take)
+{
+    if (take->place.kind->traits & HAS_NO_NETWORK)
+        compare_job(take->place.fiber, take->scanner, take, NULL);
     else
-        fiber_start(&self->fibers, compare_job, NULL, comparison);
+        fiber_start(&take->scanner->fibers, compare_job, NULL, take);
 }
 
 static void
@@ -611,6 +664,46 @@ await_comparisons(struct scanner *self, struct fiber *fiber)
 {
     while (self->fibers.running_count > 1 && sleep_until(self, fiber, clock_ms() + 1))
         ;
+}
+
+/* Compare redirected content, which lies outside the tree of a partial scan. */
+static void
+visit_content(struct scanner *self, struct blocking place, const char *path)
+{
+    struct comparison *comparison = comparison_new(self, place, path);
+
+    comparison->is_always_reported = true;
+    if (expect(self, place.fiber, path, &comparison->expected) &&
+        comparison->expected.kind == EXPECT_FILE)
+        comparison_start(comparison);
+    else
+        free(comparison);
+    if (self->fibers.running_count > self->source.width)
+        await_comparisons(self, place.fiber);
+}
+
+static void
+visit(struct scanner *self, struct blocking place, const struct merged *next)
+{
+    const char *path = next->path;
+    struct comparison *comparison = comparison_new(self, place, path);
+    const struct expected *expected = &comparison->expected;
+    const bool is_ours =
+        expect(self, place.fiber, path, &comparison->expected) && expected->kind != EXPECT_SKIPPED;
+    const bool is_stray = is_ours && next->entry.is_special && !must_exist(self, expected);
+
+    comparison->is_listed = next->is_listed && !next->entry.is_special;
+    comparison->entry = next->entry;
+    if (is_ours && self->top[0] && expected->content_path[0])
+        visit_content(self, place, expected->content_path);
+    if (is_ours && next->entry.is_directory)
+        enter(self, place, path);
+    if (is_stray)
+        note_special(self, path);
+    if (!is_ours || is_stray || !needs_comparison(self, next, expected))
+        free(comparison);
+    else
+        comparison_start(comparison);
 }
 
 static enum outcome
@@ -660,6 +753,8 @@ scanner_control(struct scanner **scanner, const struct scan_source *source,
     *self = (struct scanner){ *source, *m, { .owner = self, .limit = 1 + source->width },
         .turn_ms = clock_ms(), .reported_ms = clock_ms(), .may_report = true };
     snprintf(self->after, sizeof self->after, "%.*s", VIEW(m->after));
+    if (m->top.length > 1 && !path_flaw(m->top))
+        snprintf(self->top, sizeof self->top, "%.*s", VIEW(m->top));
     fiber_start(&self->fibers, scan_job, NULL, NULL);
 }
 

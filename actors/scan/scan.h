@@ -14,6 +14,10 @@
  * the row is the same before and after the comparison.  The journal turns differences into findings
  * (actors/journal/scans/scans.h).  The scan works in short turns, so its actor goes on.
  *
+ * A *partial* scan has a `top`. It looks up that path and its parents, and lists only what is below.
+ * It also compares the redirected content of these files, and reports that even if it is right,
+ * because only the place knows which content belongs to the tree.
+ *
  * The listing of a disk also removes the temporary files that a crash has left.  Links and special
  * files are reported, but never followed or opened.  A client's link is stored as an ordinary file.
  *
@@ -23,6 +27,7 @@
 #include "actors/catalog/catalog.h"
 #include "actors/runtime/actor.h"
 #include "backends/backend.h"
+#include "backends/place/place.h"
 #include "transport/verify.h"
 
 enum scan_depth {
@@ -54,6 +59,8 @@ struct expected {
     bool is_placeholder; /* the primary needs no more than that */
     bool is_explained;   /* as in SEEN */
     char origin[PATH_BYTES_MAX + 1]; /* of a version; or "" */
+    /* Of the row's redirected content; or "". */
+    char content_path[sizeof REDIRECTED_DIRECTORY + NAME_BYTES_MAX + 1];
 };
 
 /* The actor's part. */

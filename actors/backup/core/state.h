@@ -280,6 +280,7 @@ struct scan_options {
     uint64_t ticket;
     uint64_t seq, arrival; /* the highest ones at its start */
     uint64_t checked_s;    /* objects with a later upload need a lookup: see checked_object */
+    bool is_partial;       /* the manifest, the kit and the versions are not its business */
     bool reads_manifest, reads_object_versions;
     bool awaits_leftovers; /* wait first until the rows of an earlier series have ended */
 };

@@ -101,7 +101,7 @@ find_paths(void *backup, struct fiber *fiber, const char *after, struct bytes *p
     bytes_free(&found);
     if (catalog_is_broken(self->manifest.index, report))
         return RETRY;
-    return paths->length > 0 ? DONE : await_manifest(self, fiber, report);
+    return paths->length > 0 || self->scan.is_partial ? DONE : await_manifest(self, fiber, report);
 }
 
 static bool
@@ -249,6 +249,25 @@ expect_row(const struct backup *self, const struct item *item, struct expected *
     attributes_fill(&expected->attributes, row_copy_attributes(&item->row));
 }
 
+/* Name the file with a row's redirected content. A row that has not chosen one takes the newest. */
+static void
+name_content(struct backup *self, const struct message_item *row, struct expected *expected)
+{
+    struct bytes found = { NULL, 0, 0 };
+    struct item file = { .path = NULL };
+    struct view path = row->content_path;
+
+    if (path.length == 0)
+        target_items(self, row->content_id, &found);
+    for (struct view rest = bytes_view(&found); path.length == 0 && item_next(&rest, &file);)
+        if (file.row.kind == NO_ROW)
+            path = file.row.path;
+    if (redirected_id(path) != 0)
+        snprintf(expected->content_path, sizeof expected->content_path, "%.*s", VIEW(path));
+    item_fini(&file);
+    bytes_free(&found);
+}
+
 /*
  * Return true for a file that we have set aside ourselves, but that has no item. Without this test:
  *
@@ -314,6 +333,8 @@ expect(void *backup, struct fiber *fiber, const char *path, struct expected *exp
     else if (item.path || claim_has_account(self->claim, path + 1) ||
         (self->claim->marker.lost_seq > 0 && !place_is_own_name(path + 1)))
         expected->kind = EXPECT_ANYTHING;
+    if (self->scan.is_partial && item.row.kind == PUT && item_content_id(&item) != 0)
+        name_content(self, &item.row, expected);
     item_fini(&item);
     return catalog_is_broken(self->manifest.index, report) ? RETRY : DONE;
 }
@@ -373,6 +394,7 @@ on_scan(void *arg, struct envelope *envelope)
         return;
     if (m->ticket != self->scan.ticket)
         self->scan = (struct scan_options){ .ticket = m->ticket,
+            .is_partial = m->top.length > 0,
             .seq = self->claim->highest,
             .arrival = self->manifest.head.arrival,
             .checked_s = m->failover_s > 0 ? m->failover_s : UINT64_MAX };
@@ -384,9 +406,9 @@ on_scan(void *arg, struct envelope *envelope)
     self->scan.reads_object_versions =
         m->depth == SCAN_CONTENT || m->keys; /* no listing has them */
     self->scan.awaits_leftovers = self->manifest.head.compares && m->after.length == 0;
-    self->expiry.is_due = true;
+    self->expiry.is_due |= !self->scan.is_partial;
     self->manifest.may_be_replaced |= m->failover_s > 0 && m->after.length == 0;
-    if (m->depth > SCAN_EXTRAS && m->after.length == 0) {
+    if (m->depth > SCAN_EXTRAS && m->after.length == 0 && !self->scan.is_partial) {
         claim_want_read(self);
         self->claim->lifecycle.due_ms = self->claim->kit.due_ms = 0;
         self->claim->kit.has_others = false;

@@ -77,6 +77,8 @@ remedy(struct journal *self, const struct catalog_finding *finding)
     struct catalog_row row;
 
     if (finding->kind == FINDING_BAD_VERSION && pass->place > 0) {
+        if (pass->is_asked && self->scans->verifying.tree[1])
+            return;
         feed_row_get(self, pass->place - 1, finding->path, &row);
         offload_prune_backup(self, pass->place - 1, TASK_REPAIR_VERSION, &row);
         return;

@@ -9,6 +9,9 @@
  *     failover    takeover_scan_s after an election      entries of a bucket      remedies
  *     asked       at a VERIFY; interrupts other scans    as the client says
  *
+ * A client that names a path gets a partial scan. It settles the findings of that path, and counts for
+ * nothing else: not for the schedule, a fill, an audit of the keys, or the end of a rescue.
+ *
  * The catalog has the progress of a scheduled scan, so that scan goes on after a restart. Requests
  * cost money, so the scheduled scan of a bucket reads no content, and rarely the headers.
  *
@@ -204,6 +207,7 @@ send_order(struct journal *self, unsigned place)
 
     message.scan.ticket = scan->running ? scan->order.ticket : 0;
     message.scan.after = view_of(scan->after);
+    message.scan.top = view_of(scan->top);
     scan->received_ms = journal_listening_ms(self);
     if (place > 0)
         feed_post(self, place - 1, message, NULL);
@@ -223,10 +227,13 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
     const char *after)
 {
     struct scanning *scan = scanning_of(self, place);
+    const char *tree = self->scans->verifying.tree;
+    const bool is_partial = purpose == ASKED_SCAN && tree[1];
 
     self->has_scan_gap &= place > 0;
     scan->running = purpose;
-    scan->ends_fill = awaits_first_scan(self, place);
+    strcpy(scan->top, is_partial ? tree : "");
+    scan->ends_fill = !is_partial && awaits_first_scan(self, place);
     scan->order =
         (struct message_scan){ .session = place > 0 ? feed_of(self, place - 1)->session.number : 0,
             .ticket = (self->epoch << 32) + ++self->scans->count,
@@ -235,7 +242,8 @@ begin(struct journal *self, unsigned place, enum scan_purpose purpose, enum scan
             .throttled = purpose == SCHEDULED_SCAN,
             .failover_s =
                 purpose == FAILOVER_SCAN ? self->scans->opened_s - UPLOAD_TIME_ERROR_S : 0 };
-    scan->key_set = scan->order.keys && !after[0] ? root_keys_set_id(self->conf->keys) : 0;
+    scan->key_set =
+        scan->order.keys && !after[0] && !is_partial ? root_keys_set_id(self->conf->keys) : 0;
     scan->has_other_keys = false;
     findings_set_ticket(self, place, scan->order.ticket);
     strcpy(scan->after, after);
@@ -551,6 +559,33 @@ would_have_seen(struct journal *self, unsigned place, const struct catalog_findi
     }
 }
 
+/* Return true if the scan comes by the finding. A partial one lists no parent of its top. */
+static bool
+is_on_the_way(const struct scanning *scan, const struct catalog_finding *finding)
+{
+    const struct view path = view_of(finding->path), top = view_of(scan->top);
+
+    if (top.length == 0)
+        return true;
+    return path_is_under(top, path) ? finding->kind != FINDING_UNREAD : path_overlaps(path, top);
+}
+
+/* End the finding about redirected content that a partial scan has found right. */
+static void
+clear_content(struct journal *self, unsigned place, const struct message_seen *m)
+{
+    const uint64_t content_id = redirected_id(m->path);
+    char path[REDIRECTED_PATH_BYTES];
+    struct catalog_finding finding;
+
+    if (content_id != 0 && m->kind == FINDING_KINDS &&
+        catalog_finding_get(self->catalog, place_id(self, place), redirected_path(path, content_id),
+            &finding) &&
+        finding.scan != scanning_of(self, place)->order.ticket &&
+        would_have_seen(self, place, &finding))
+        finding_clear(self, place, path);
+}
+
 /* End the findings that the scan has passed without a report. NULL: up to the end. */
 static void
 clear_passed(struct journal *self, unsigned place, const char *last)
@@ -561,16 +596,17 @@ clear_passed(struct journal *self, unsigned place, const char *last)
     strcpy(finding.path, scan->after[0] ? scan->after : "/");
     while (catalog_finding_next(self->catalog, place_id(self, place), &finding) &&
         (!last || strcmp(finding.path, last) <= 0))
-        if (finding.scan != scan->order.ticket && would_have_seen(self, place, &finding))
+        if (finding.scan != scan->order.ticket && is_on_the_way(scan, &finding) &&
+            would_have_seen(self, place, &finding))
             finding_clear(self, place, finding.path);
 }
 
+/* Draw the conclusions from a scan of the whole place. */
 static void
-end(struct journal *self, unsigned place, const struct message_scanned *m)
+conclude(struct journal *self, unsigned place, const struct message_scanned *m)
 {
     struct scanning *scan = scanning_of(self, place);
 
-    clear_passed(self, place, NULL);
     if (scan->key_set != 0)
         save_key_set(self, place, scan->key_set);
     if (scan->key_set != 0 && place > 0)
@@ -599,6 +635,16 @@ end(struct journal *self, unsigned place, const struct message_scanned *m)
     }
     if (scan->running == SCHEDULED_SCAN || scan->running == FAILOVER_SCAN)
         remedies_request(self, place);
+}
+
+static void
+end(struct journal *self, unsigned place, const struct message_scanned *m)
+{
+    struct scanning *scan = scanning_of(self, place);
+
+    clear_passed(self, place, NULL);
+    if (!scan->top[0])
+        conclude(self, place, m);
     scan->asked.is_open &= scan->running != ASKED_SCAN;
     scan->running = NO_SCAN;
 }
@@ -625,12 +671,14 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
         }
         snprintf(text, sizeof text, "%.*s", VIEW(message.seen.path));
         take_seen(self, place, text, &message.seen);
+        if (scan->top[0])
+            clear_content(self, place, &message.seen);
         scan->asked.plain_extras +=
             scan->running == ASKED_SCAN && is_plain_extra(self, place, text, &message.seen);
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->after));
     clear_passed(self, place, text);
-    if (m->is_over || strcmp(scan->after, text) != 0)
+    if (!scan->top[0] && (m->is_over || strcmp(scan->after, text) != 0))
         scan->failed_ms = 0;
     strcpy(scan->after, text);
     if (scan->running == SCHEDULED_SCAN)
@@ -644,7 +692,7 @@ take_report(struct journal *self, unsigned place, const struct message_scanned *
             VIEW(m->worker_config));
     }
     snprintf(text, sizeof text, "%.*s", VIEW(m->reason));
-    scan->failed_ms = text[0] ? clock_ms() : scan->failed_ms;
+    scan->failed_ms = text[0] && !scan->top[0] ? clock_ms() : scan->failed_ms;
     if (text[0])
         scan_give_up(self, place, text);
     else if (m->is_over)

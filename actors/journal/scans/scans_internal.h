@@ -15,9 +15,10 @@ struct scanning {
     enum scan_purpose { NO_SCAN, FIRST_SCAN, SCHEDULED_SCAN, FAILOVER_SCAN, ASKED_SCAN } running;
     uint64_t key_set;          /* the root keys, if this scan reads all headers; else 0 */
     bool has_other_keys;       /* this scan has met a file that may lack the current key */
-    struct message_scan order; /* of the newest scan, without `after` */
+    struct message_scan order; /* of the newest scan, without `after` and `top` */
     char after[PATH_BYTES_MAX + 1];
-    bool ends_fill; /* the scan began after the first pass of the backup */
+    char top[PATH_BYTES_MAX + 1]; /* of a partial scan; else "" */
+    bool ends_fill;               /* the scan began after the first pass of the backup */
     enum { NO_REMEDIES, ASKED_REMEDIES, OWN_REMEDIES } wanted;
     uint64_t received_ms;   /* by journal_listening_ms() */
     uint64_t failed_ms;     /* 0: a scan has made progress since */
@@ -47,7 +48,7 @@ struct verifying {
     uint64_t run; /* as in VERIFY; 0: no client waits */
     enum scan_depth depth;
     enum verify_work work;
-    char tree[PATH_BYTES_MAX + 1];      /* for the remedies */
+    char tree[PATH_BYTES_MAX + 1];      /* "/": all paths */
     uint64_t backups;                   /* the set that takes part */
     bool skips_primary, spares_buckets; /* as in VERIFY */
     uint64_t epoch, position;           /* of the journal and the catalog, when the work began */

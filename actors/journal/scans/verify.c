@@ -306,11 +306,14 @@ begin_run(struct journal *self, const struct message_verify *m, struct report *r
         .backups = chosen_backups(self, m->only), .skips_primary = m->skips_primary,
         .spares_buckets = m->spares_buckets && m->work == VERIFY_CONTENT, .epoch = self->epoch,
         .position = catalog_head(self->catalog), .began_ms = clock_ms() };
+    snprintf(run->tree, sizeof run->tree, "%.*s", VIEW(m->uri));
     for (unsigned place = 0; place <= self->backup_count; place++) {
+        const bool is_hidden = place > 0 && run->tree[1] && feed_hides(self, place - 1, run->tree);
+
         if (scanning_of(self, place)->running == ASKED_SCAN)
             scan_give_up(self, place, "another client has asked");
         scanning_of(self, place)->asked = (struct asked_scan){ .is_open = takes_part(run, place) &&
-                !place_unscanned_reason(self, place) };
+                !is_hidden && !place_unscanned_reason(self, place) };
     }
     return DONE;
 }
