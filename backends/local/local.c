@@ -196,6 +196,7 @@ backend_new(const struct backend_args *args)
     self->never_tears = args->never_tears;
     self->makes_sums = !is_encrypting(&args->encrypted);
     self->checks_sums = self->makes_sums || args->encrypted.allows_other;
+    self->mends_tables = args->is_primary || !args->is_reader;
     self->top = memory_new(sizeof *self->top + 1);
     self->top->backend = self;
     self->top->references = 1;

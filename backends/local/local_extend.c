@@ -41,6 +41,8 @@ struct extension {
     struct stat old;
     struct timespec mtime;
     struct summing summing; /* of the file with the tail */
+    struct bytes hashes;    /* that it collects */
+    int root;
 };
 
 /* ---- the view of readers --------------------------------------------------------------- */
@@ -129,7 +131,10 @@ write_tail(const struct extension *e, int fd)
     if (copy_to(e->tail, e->tail_bytes, fd, e->head_bytes) != 0 ||
         (e->old.st_size > size && disk->truncate(fd, size) != 0))
         return -1;
-    return local_set_time(fd, e->mtime) == 0 ? sums_store(&e->summing.sums, fd) : -1;
+    if (local_set_time(fd, e->mtime) != 0 || sums_store(&e->summing.sums, fd) != 0)
+        return -1;
+    summing_store_table(&e->summing, e->root, fd);
+    return 0;
 }
 
 static bool
@@ -180,8 +185,8 @@ extend_by_copy(struct backend *self, const struct extension *e, int head, struct
 
 /* ---- the choice ------------------------------------------------------------------------ */
 
-static bool
-has_other_name(struct backend *self, const struct stat *file)
+bool
+local_has_other_name(struct backend *self, const struct stat *file)
 {
     nlink_t unknown = file->st_nlink - 1;
     const int stages = unknown == 0
@@ -211,7 +216,7 @@ open_in_place(struct backend *self, const struct extension *e, int dir)
     int fd;
 
     if ((!self->limits.has_no_modes && mode_of(&e->old) != (e->change->mode & MODE_MASK)) ||
-        has_other_name(self, &e->old))
+        local_has_other_name(self, &e->old))
         return -1;
     fd = disk->openat(dir, name_of(e->path), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     if (fd < 0 ||
@@ -236,6 +241,7 @@ extend(struct backend *self, struct extension *e, int dir, int head, struct repo
     if (!S_ISREG(e->old.st_mode) || e->head_bytes < 0 || e->old.st_size < e->head_bytes)
         return local_failed(self, ENOENT, "append to", e->path, report);
     summing_init_after(&e->summing, head, &e->old, (uint64_t) e->head_bytes);
+    e->summing.hashes = &e->hashes;
     summing_add_file(&e->summing, e->tail, (uint64_t) e->tail_bytes);
     summing_fini(&e->summing);
     fd = open_in_place(self, e, dir);
@@ -280,7 +286,8 @@ local_extend(struct backend *self, int dir, const char *name, const struct chang
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
     struct extension e = { .change = change,
         .path = change->to ? change->to : change->path,
-        .mtime = mtime_timespec(change->mtime_ns) };
+        .mtime = mtime_timespec(change->mtime_ns),
+        .root = self->root };
     struct parent *parent;
     enum outcome outcome = parent_open(self, e.path, false, &parent, report);
     int head;
@@ -301,5 +308,6 @@ local_extend(struct backend *self, int dir, const char *name, const struct chang
     if (outcome == DONE)
         temporary_forget(parent->fd, change->seq); /* leftover of a copy no longer needed */
     parent_release(&parent);
+    bytes_free(&e.hashes);
     return outcome;
 }

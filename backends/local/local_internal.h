@@ -32,6 +32,7 @@
 
 #include "backends/backend.h"
 #include "base/disk.h"
+#include "base/sums/blocks.h"
 #include "base/sums/sums.h"
 
 enum {
@@ -93,6 +94,7 @@ struct backend {
     bool has_unnamed;             /* new files can begin without a name (O_TMPFILE) */
     bool has_attribute_files;     /* attributes are in files of their own, for lack of xattrs */
     bool makes_sums, checks_sums; /* base/sums/sums.h; encrypted files have their own check */
+    bool mends_tables;            /* a check completes the file's table: base/sums/blocks.h */
     uint64_t damaged_version;     /* of the last damaged file in the log */
     struct fs_limits limits;
     struct known_names *names; /* or NULL */
@@ -355,6 +357,8 @@ enum outcome attributes_follow(struct backend *, const struct change *, struct r
 /* Append the file `name` in `dir` to the file of a change that has change.whole. */
 enum outcome local_extend(struct backend *, int dir, const char *name, const struct change *,
     struct report *);
+/* Return true if the file has a second name, other than those of stages. */
+bool local_has_other_name(struct backend *, const struct stat *);
 /* Like fstat, or like fstatat with a name. A file looks unchanged until local_extend has ended. */
 int local_stat(int fd, const char *name, struct stat *);
 

@@ -56,6 +56,7 @@ rename_at(struct backend *self, int from_dir, int to_dir, const struct change *c
     enum outcome outcome = DONE;
     bool is_lent = false;
 
+    blocks_release(self->root, to_dir, to);
     for (int tries = 1; outcome == DONE; tries++) {
         if (disk_rename(from_dir, from, to_dir, to) == 0) {
             if (is_lent)

@@ -37,6 +37,7 @@ enum {
 struct draft {
     struct temporary temporary; /* without a parent: published or dropped */
     struct summing summing;
+    struct bytes hashes;     /* that it collects */
     struct slots *slots;     /* or NULL */
     struct sharing *sharing; /* or NULL */
     bool is_clone;
@@ -124,6 +125,7 @@ finish_temporary(struct backend *self, const struct upload *upload, struct repor
     if (attributes_write_new(self, temporary->fd, change->attributes,
             &upload->draft->summing.sums) != 0)
         return attributes_failed(self, errno, change->path, report);
+    summing_store_table(&upload->draft->summing, self->root, temporary->fd);
     /* On FUSE or SMB a flush opens the file again, which this mode forbids. */
     if (self->fuse && (~change->mode & fuse_needed_mode(self)) && disk->sync(temporary->fd) != 0)
         return local_failed(self, errno, "finish", change->path, report);
@@ -321,6 +323,7 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     draft = upload->draft = memory_new(sizeof *draft);
     if (needs_sums(self, change))
         summing_init(&draft->summing);
+    draft->summing.hashes = &draft->hashes;
     draft->slots = change->slot.directory.length > 0 ? slots_open(self, upload) : NULL;
     upload->is_shared = draft->slots && change->slot.number == 0;
     if (upload->is_shared)
@@ -422,6 +425,7 @@ local_drop(struct backend *self, struct draft *draft)
     slots_close(&draft->slots);
     sharing_close(&draft->sharing);
     summing_fini(&draft->summing);
+    bytes_free(&draft->hashes);
     free(draft);
 }
 

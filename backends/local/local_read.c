@@ -153,7 +153,8 @@ static ssize_t
 read_bytes(const struct backend *self, int fd, const struct sums *sums,
     const struct reading *reading, size_t length)
 {
-    struct sums_source source = { fd, disk_read_all, .is_bounded = reading->is_bounded };
+    struct sums_source source = { fd, disk_read_all, .is_bounded = reading->is_bounded,
+        .root = &self->root, .mends_table = reading->is_check && self->mends_tables };
     ssize_t got;
     int error;
 

@@ -193,6 +193,7 @@ rename_over(struct backend *self, const struct temporary *temporary, const struc
     struct trash trash = { .name = "" };
     enum outcome outcome = DONE;
 
+    blocks_release(self->root, target->fd, name);
     for (int tries = 1; outcome == DONE; tries++) {
         if (disk_rename(temporary->parent->fd, temporary->name, target->fd, name) == 0) {
             trash_discard(self, &trash);

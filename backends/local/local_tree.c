@@ -153,6 +153,8 @@ remove_name(struct removal *removal, int dir, const char *name, unsigned char ty
         errno = ETIME;
         return -1;
     }
+    if (type != DT_DIR)
+        blocks_release(removal->backend->root, dir, name);
     if (type != DT_DIR && disk->unlinkat(dir, name, 0) == 0)
         return 0;
     if (type != DT_DIR && errno != EISDIR)
@@ -239,6 +241,7 @@ enum outcome
 local_remove_in_job(struct backend *self, struct fiber *fiber, int dir, const char *name,
     const char *path, struct report *report)
 {
+    blocks_release(self->root, dir, name);
     if (disk_unlink(dir, name) == 0 || errno == ENOENT)
         return DONE;
     if (errno != EISDIR)

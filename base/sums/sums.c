@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
+#include "base/sums/blocks.h"
 #include "base/sums/little.h"
 
 #include <errno.h>
@@ -109,6 +110,7 @@ sums_load(struct sums *sums, int fd, const struct stat *found)
         return false;
     }
     sums->identity = XXH3_64bits(identity, sizeof identity);
+    sums->inode = found->st_ino;
     return true;
 }
 
@@ -182,8 +184,8 @@ sums_drop(int fd)
 /* ---- scans ------------------------------------------------------------------------------- */
 
 /*
- * A read of a part of a range first scans the whole range. If the sum is right, the hashes of the
- * blocks are right, too. The process remembers these hashes, and later reads compare each block
+ * A read of a part of a range takes the hashes of its blocks from the table, or else scans the whole
+ * range. If their sum is right, the hashes are right, too. The process remembers these hashes, and later reads compare each block
  * with its hash. So a range is scanned once, and later damage is still found.
  */
 struct scan {
@@ -201,6 +203,7 @@ struct part {
     uint64_t identity, number; /* of the file and of the range */
     uint64_t begin, end;       /* of the range */
     uint32_t sum;
+    const uint64_t *inode; /* NULL: the file has no table */
     char *into;
     uint64_t from, to; /* the wanted bytes */
     char *scratch;     /* for a block, or NULL */
@@ -299,6 +302,35 @@ find_scan(const struct part *part, uint32_t *hashes)
 
 /* ---- reading ----------------------------------------------------------------------------- */
 
+static struct blocks
+blocks_of(const struct part *part)
+{
+    return (struct blocks){ *part->source->root, *part->inode, part->begin / BLOCK_BYTES,
+        hashes_bytes(part) / sizeof(uint32_t) };
+}
+
+/* Get the hashes of the range from the table. False: they are missing or wrong. */
+static bool
+load_hashes(const struct part *part, uint32_t *hashes)
+{
+    uint32_t sum = 0;
+
+    if (!part->inode || !blocks_load(blocks_of(part), hashes))
+        return false;
+    for (size_t i = 0; i < blocks_of(part).count; i++)
+        sum += hashes[i];
+    return sum == part->sum;
+}
+
+static void
+mend_table(const struct part *part, const uint32_t *hashes)
+{
+    uint32_t stored[BLOCKS_MAX];
+
+    if (part->inode && part->source->mends_table && !load_hashes(part, stored))
+        blocks_store(blocks_of(part), hashes);
+}
+
 /* Read the whole range. `hashes` gets the hash of each block. */
 static int
 scan_range(struct part *part, uint32_t *hashes)
@@ -327,10 +359,10 @@ compare_blocks(struct part *part, const uint32_t *hashes)
     return 0;
 }
 
+/* After success, `hashes` has the right hashes of the whole range. */
 static int
-read_part(struct part *part)
+read_part(struct part *part, uint32_t *hashes)
 {
-    uint32_t hashes[BLOCKS_MAX];
     enum scan_result cached;
     int error;
 
@@ -342,6 +374,10 @@ read_part(struct part *part)
         return compare_blocks(part, hashes);
     if (cached == WAS_WRONG || part->source->is_bounded)
         return fail(cached == WAS_WRONG ? EBADMSG : EAGAIN);
+    if (load_hashes(part, hashes)) {
+        cache_scan(part, hashes, true);
+        return compare_blocks(part, hashes);
+    }
     error = scan_range(part, hashes) == 0 ? 0 : errno;
     if (error == 0 || error == EBADMSG)
         cache_scan(part, hashes, error == 0);
@@ -362,11 +398,13 @@ sums_read(const struct sums *sums, const struct sums_source *source, void *into,
     uint64_t offset)
 {
     struct part part = { .source = source, .to = offset };
+    uint32_t hashes[BLOCKS_MAX];
     int result = 0, error;
 
     if (sums->shift == 0)
         return read_source(source, into, bytes, offset);
     part.identity = sums->identity;
+    part.inode = source->root && sums->size > BLOCKS_FILE_BYTES ? &sums->inode : NULL;
     while (result == 0 && part.to < least(offset + bytes, sums->size)) {
         part.from = part.to;
         part.number = part.from >> sums->shift;
@@ -375,7 +413,9 @@ sums_read(const struct sums *sums, const struct sums_source *source, void *into,
         part.to = least(part.end, offset + bytes);
         part.sum = sums->of[part.number];
         part.into = (char *) into + (part.from - offset);
-        result = part.sum == 0 ? read_unchecked(&part) : read_part(&part);
+        result = part.sum == 0 ? read_unchecked(&part) : read_part(&part, hashes);
+        if (result == 0 && part.sum != 0 && part.from == part.begin)
+            mend_table(&part, hashes);
     }
     error = errno;
     free(part.scratch);
@@ -412,8 +452,11 @@ cover_offset(struct summing *self, uint64_t offset)
 static void
 add_hash(struct summing *self, uint64_t offset, uint32_t hash)
 {
-    if (cover_offset(self, offset))
-        self->sums.of[offset >> self->sums.shift] += hash;
+    if (!cover_offset(self, offset))
+        return;
+    self->sums.of[offset >> self->sums.shift] += hash;
+    if (self->hashes)
+        bytes_add(self->hashes, (struct view){ (const char *) &hash, sizeof hash });
 }
 
 /* The hash of the bytes of the last block so far. */
@@ -542,4 +585,18 @@ summing_fini(struct summing *self)
     for (size_t i = 0; i < SUMS_MAX; i++)
         if (self->is_unknown[i])
             sums->of[i] = 0;
+}
+
+void
+summing_store_table(const struct summing *self, int root, int fd)
+{
+    const size_t count = self->hashes ? self->hashes->length / sizeof(uint32_t) : 0;
+    const uint64_t end = range_count(self->sums.size, SHIFT_MIN);
+    struct sums stored;
+    struct stat found;
+
+    if (count > 0 && self->sums.size > BLOCKS_FILE_BYTES && disk->stat(fd, &found) == 0 &&
+        sums_load(&stored, fd, &found) && stored.size == self->sums.size)
+        blocks_store((struct blocks){ root, found.st_ino, end - count, count },
+            (const void *) self->hashes->at);
 }

@@ -22,7 +22,8 @@
  * a change; such a file is not checked. A shorter file with the recorded time is damaged.
  *
  * The largest record and the largest attributes (base/attributes.h) fit into a block of ext4
- * together. That limits the number of ranges. A check reads a whole range, so the size of a range
+ * together. That limits the number of ranges. A large file therefore also has the hash of each block
+ * in a table (base/sums/blocks.h). Without it, a check reads a whole range, so the size of a range
  * is limited, too. A file of more than 25 GiB has no record.
  *
  * A small file may have its record inside of its attributes: base/sums/packed.h.
@@ -31,6 +32,7 @@
  * marker, too.
  */
 
+#include "base/bytes.h"
 #include "base/sums/packed.h"
 
 #include <stdbool.h>
@@ -46,7 +48,7 @@ enum { SUMS_MAX = 200, SUMS_BLOCK_BYTES = 64 << 10 };
 struct sums {
     unsigned shift; /* 0: no record */
     uint64_t size;
-    uint64_t identity; /* of the file, after sums_load() */
+    uint64_t identity, inode; /* of the file, after sums_load() */
     uint32_t of[SUMS_MAX];
 };
 
@@ -80,8 +82,10 @@ int sums_drop(int fd);
 struct sums_source {
     int fd;
     ssize_t (*read)(int fd, void *into, size_t bytes, off_t offset); /* like disk_read_all */
-    bool is_bounded; /* fail with EAGAIN instead of reading a large range for a small part */
-    uint64_t start;  /* the offset in `fd` of the file's first byte */
+    bool is_bounded;  /* fail with EAGAIN instead of reading a large range for a small part */
+    uint64_t start;   /* the offset in `fd` of the file's first byte */
+    const int *root;  /* of the place, for the table; or NULL */
+    bool mends_table; /* store the hashes that the table lacks */
 };
 
 /*
@@ -97,7 +101,8 @@ ssize_t sums_read(const struct sums *, const struct sums_source *, void *into, s
 struct summing {
     struct sums sums;
     bool is_unknown[SUMS_MAX];
-    XXH3_state_t *block; /* has seen the bytes of the incomplete block; or NULL */
+    XXH3_state_t *block;  /* has seen the bytes of the incomplete block; or NULL */
+    struct bytes *hashes; /* set by the owner, to collect the hashes of the next blocks; or NULL */
 };
 
 void summing_init(struct summing *);
@@ -108,5 +113,7 @@ void summing_add(struct summing *, const void *bytes, size_t length);
 void summing_add_file(struct summing *, int fd, uint64_t length);
 /* Complete `sums`, which stays valid. May be repeated. */
 void summing_fini(struct summing *);
+/* Write the collected hashes into the table of the file, if it is large, and has got its record. */
+void summing_store_table(const struct summing *, int root, int fd);
 
 #endif

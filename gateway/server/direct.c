@@ -224,7 +224,7 @@ ssize_t
 direct_read(const struct request *request, int fd, void *into, size_t bytes, uint64_t offset)
 {
     const struct sums_source source = { fd, request->knarr ? disk_read_all : read_cached,
-        .is_bounded = !request->knarr };
+        .is_bounded = !request->knarr, .root = &request->gateway->root };
 
     return sums_read(&request->direct.sums, &source, into, bytes, offset);
 }
