@@ -97,6 +97,7 @@ make_directory(struct backend *self, const struct change *change, struct report 
 static enum outcome
 remove_at(struct backend *self, int dir, const char *path, struct report *report)
 {
+    blocks_release(self->root, dir, name_of(path));
     if (disk_unlink(dir, name_of(path)) == 0 || errno == ENOENT)
         return DONE;
     if (errno == EISDIR && local_remove_empty(self, dir, name_of(path)) == 0)
@@ -166,7 +167,8 @@ set_directory_time(int dir, const struct change *change)
 
 /*
  * Set the mode, the attributes and the time. A file with a new time is a new version. Other names
- * of the file keep the old version.
+ * of the file keep the old version, except for the stage of a recent upload: like an append, the
+ * change is in the journal by now, so a replay that links the stage again repeats the change, too.
  */
 static enum outcome
 set_attributes(struct backend *self, int dir, int fd, const struct change *change,
@@ -174,11 +176,14 @@ set_attributes(struct backend *self, int dir, int fd, const struct change *chang
 {
     enum outcome outcome;
     struct stat found;
+    bool is_shared;
 
     if (disk->stat(fd, &found) != 0)
         return local_failed(self, errno, "look at", change->path, report);
-    outcome = needs_copy(&found, change) ? copy_with_mode(self, dir, change, report)
-                                         : change_mode_of(self, fd, &found, change, report);
+    is_shared = needs_copy(&found, change) &&
+        (mode_of(&found) != (change->mode & MODE_MASK) || local_has_other_name(self, &found));
+    outcome = is_shared ? copy_with_mode(self, dir, change, report)
+                        : change_mode_of(self, fd, &found, change, report);
     return outcome == DONE ? attributes_replace(self, dir, change, report) : outcome;
 }
 

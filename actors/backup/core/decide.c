@@ -222,7 +222,7 @@ existing_looks_like(const struct existing_entry *here, const struct copy *copy)
 
 /*
  * Return true if we need not read the file: it looks like the recorded copy, and the row leaves it
- * alone or changes only its mode. A copy that becomes redirected content is always read, because
+ * alone or changes only its metadata. A copy that becomes redirected content is always read, because
  * the primary is about to release its own.
  */
 static bool
@@ -230,12 +230,13 @@ trusts_manifest(const struct row_facts *f, const struct existing_entry *here)
 {
     const struct copy *copy = &f->old->copy;
     const bool record_is_reliable = row_has_applied_predecessor(f) && !is_repair(f);
-    const bool record_fits_row = copy_has(copy, f->row->hash) && copy->mtime_ns == f->row->mtime_ns;
-    const bool is_new_write = copy->seq != f->row->seq && f->old->row.mode == f->row->mode;
+    const bool has_new_mode = f->old->row.mode != f->row->mode;
+    const bool is_new_write = !f->offer->relabeled &&
+        (copy->mtime_ns != f->row->mtime_ns || (copy->seq != f->row->seq && !has_new_mode));
     const bool becomes_only_copy = f->row->holds && !f->old->row.holds;
 
-    return record_is_reliable && record_fits_row && !is_new_write && !becomes_only_copy &&
-        existing_looks_like(here, copy);
+    return record_is_reliable && copy_has(copy, f->row->hash) && !is_new_write &&
+        !becomes_only_copy && existing_looks_like(here, copy);
 }
 
 static bool

@@ -44,6 +44,8 @@ enum {
     SAME_ETAG = 1 << 26,
     OTHER_ETAG = 1 << 27,
     OTHER_SIZE = 1 << 28,
+    /* the row and its offer: new attributes, with a new time */
+    RELABELED = 1 << 29,
 
     REPEATED = SAME_POSITION | SAME_CONTENT,
     FIRST_PASS = HAD_FILES | PASS_HAS_ROW | OLD_SERIES,
@@ -60,7 +62,7 @@ row_of(unsigned flags)
         .seq = flags & SAME_SEQ ? 10 : 20,
         .position = flags & SAME_POSITION ? 100 : 200,
         .hash = content_hash_view(flags & SAME_CONTENT ? old_hash : new_hash),
-        .mtime_ns = TIME_NS,
+        .mtime_ns = flags & RELABELED ? 3 * TIME_NS : TIME_NS,
         .mode = flags & NEW_MODE ? 0600 : 0644,
         .excluded = flags & EXCLUDED };
 
@@ -106,7 +108,8 @@ facts_of(unsigned flags)
     old = item_of(flags);
     offer = (struct message_offer){ .checks = flags & FOR_REPAIR,
         .evicts = flags & APPLYING,
-        .inlined = flags & INLINED };
+        .inlined = flags & INLINED,
+        .relabeled = flags & RELABELED };
     head = (struct message_segment){ .series = 2,
         .compares = flags & HAD_FILES,
         .since = flags & PASS_HAS_ROW ? 200 : 50,
@@ -249,6 +252,11 @@ a_file_is_hashed_if_the_hash_matters(void)
         { SAME_SEQ | EXCLUDED | APPLYING, IDENTIFY_BY_HASH, "that config apply" },
         { SAME_CONTENT | SAME_SEQ, IDENTIFY_BY_MANIFEST, "the copy only stays" },
         { SAME_CONTENT | NEW_MODE, IDENTIFY_BY_MANIFEST, "only a new mode" },
+        { SAME_CONTENT | RELABELED, IDENTIFY_BY_MANIFEST, "only new attributes" },
+        { SAME_CONTENT | RELABELED | LATER_TIME, IDENTIFY_BY_HASH, "these for a touched copy" },
+        { SAME_CONTENT | RELABELED | FOR_REPAIR, IDENTIFY_BY_HASH, "these with a finding" },
+        { SAME_CONTENT | RELABELED | ANNOUNCED, IDENTIFY_BY_HASH, "these after a crash" },
+        { RELABELED, IDENTIFY_NOT, "these after a write that the backup has skipped" },
         { SAME_CONTENT | SAME_SEQ | LATER_TIME, IDENTIFY_BY_HASH, "the copy was touched" },
         { SAME_CONTENT | SAME_SEQ | FOR_REPAIR, IDENTIFY_BY_HASH, "a repair" },
         { SAME_CONTENT | SAME_SEQ | OLD_SERIES, IDENTIFY_BY_HASH, "after a recovery" },
