@@ -13,7 +13,7 @@ import subprocess
 import zmq.auth
 
 from .connection import UNKNOWN, NotReceived, connect, refusal, unpack
-from .files import READ_BYTES, READS_IN_FLIGHT, Reader, Receipt, TextWriter, Writer
+from .files import BUFFER_BYTES, READ_BYTES, READS_IN_FLIGHT, Reader, Receipt, TextWriter, Writer
 
 SCHEME, S3_SCHEME = "viking://", "s3://"
 HOW = {"w": 0, "a": 1, "x": 2}
@@ -190,7 +190,7 @@ class Client:
         """Open a file.  Modes "r", "w", "a" and "x", with "b" for bytes.  A read includes the change with the number `min_seq`."""
         kind, is_text = mode.replace("b", "", 1).replace("t", "", 1), "b" not in mode
         if kind == "r" and not options:
-            file = io.BufferedReader(Reader(self, uri_of(name), min_seq), READ_BYTES)
+            file = io.BufferedReader(Reader(self, uri_of(name), min_seq), BUFFER_BYTES)
             return io.TextIOWrapper(file, encoding, newline=newline) if is_text else file
         if kind not in HOW:
             raise ValueError("the mode is r, w, a or x, and only a write can wait")

@@ -9,6 +9,7 @@ from .connection import UNKNOWN
 
 READS_IN_FLIGHT = 4
 READ_BYTES = 1 << 20
+BUFFER_BYTES = 16 << 10  # the least that a read fetches
 FILL_SECONDS = 10  # the longest time to collect a part, because the server drops an upload that seems silent
 
 Receipt = collections.namedtuple("Receipt", "seq size hash required acked")
@@ -16,12 +17,17 @@ Receipt.__doc__ = "A change: its number, the file's bytes and SHA-256, and the b
 
 
 class Reader(io.RawIOBase):
-    """Reads the version of the file at the time of open().  After a change of the file, reads fail with "conflict"."""
+    """Reads the version of the file at the time of open().  After a change of the file, reads fail with "conflict".
+
+    The longer the reads go on in order, the further it reads ahead, up to READ_BYTES.
+    """
 
     def __init__(self, client, uri, min_seq):
         super().__init__()
         self.client, self.name, self.min_seq = client, uri, min_seq
         self.position, self.version = 0, 0
+        self.ahead, self.ahead_position = memoryview(b""), 0  # the last bytes that were read ahead
+        self.run_bytes = 0  # that were read in order, up to the position
         fields, _ = client._read(lambda connection: connection.call("CONTENT", *self._request(0, 1)))
         self.size, self.version = fields[2:4]
 
@@ -42,11 +48,27 @@ class Reader(io.RawIOBase):
                     raise OSError(errno.EIO, "the server sent too few bytes", self.name)
                 into[start:start + len(body)] = body
 
+    def _take_ahead(self, into):
+        """Fill the start of the buffer from what was read ahead, and return the rest of it."""
+        start = self.position - self.ahead_position
+        known = self.ahead[start:start + len(into)] if start >= 0 else b""
+        into[:len(known)] = known
+        self.position += len(known)
+        return into[len(known):]
+
     def readinto(self, buffer):
         into = memoryview(buffer).cast("B")[:max(0, self.size - self.position)]
-        if len(into):
-            self.client._read(lambda connection: self._fill(connection, into))
-        self.position += len(into)
+        rest = self._take_ahead(into)
+        window = min(2 * self.run_bytes, READ_BYTES, self.size - self.position)
+        if 0 < len(rest) < window:
+            ahead = memoryview(bytearray(window))
+            self.client._read(lambda connection: self._fill(connection, ahead))
+            self.ahead, self.ahead_position = ahead, self.position
+            self._take_ahead(rest)
+        elif len(rest):
+            self.client._read(lambda connection: self._fill(connection, rest))
+            self.position += len(rest)
+        self.run_bytes += len(into)
         return len(into)
 
     def readall(self):
@@ -58,7 +80,8 @@ class Reader(io.RawIOBase):
         position = offset + (0, self.position, self.size)[whence]
         if position < 0:
             raise OSError(errno.EINVAL, "a position before the start", self.name)
-        self.position = position
+        if position != self.position:
+            self.position, self.run_bytes = position, 0
         return position
 
     def readable(self):
