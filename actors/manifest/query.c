@@ -16,9 +16,12 @@ history_query_of(const struct message_list_past *m, const char *path, const char
     struct history_query query = { path, after,
         m->scope <= SCOPE_TREE ? (enum history_scope) m->scope : SCOPE_PATH, m->at_ns,
         m->is_consistent || path_is_in_snapshot(view_of(path)),
-        m->rows <= ROWS_ALL ? (enum history_rows) m->rows : ROWS_AT_TIME, UINT64_MAX };
+        m->rows <= ROWS_ALL ? (enum history_rows) m->rows : ROWS_AT_TIME, UINT64_MAX,
+        m->rows == ROWS_ENDED };
     char *rest;
 
+    if (query.wants_ended)
+        query.rows = ROWS_LAST;
     if (query.rows == ROWS_ALL && *after) {
         query.until_ns = strtoull(after, &rest, 10);
         query.after = rest;
@@ -348,12 +351,34 @@ choose_form(const struct history *self, const char *path, struct message_item *r
     }
 }
 
+/* In a new series, a path may be gone although its present row has not ended. */
+static bool
+omits_present_rows(const struct history *self, const struct history_query *query)
+{
+    const struct message_segment *head = &self->manifest->head;
+
+    return query->wants_ended && head->series != 0 && head->series_arrival == 0 &&
+        head->cursor >= head->since;
+}
+
+static bool
+exists_now(const struct history *self, const char *path)
+{
+    struct item present = { .path = NULL };
+    const bool exists = present_row(self, path, &present) && present.row.kind != REMOVE;
+
+    item_fini(&present);
+    return exists;
+}
+
 static void
 add_pair(const struct history *self, const struct history_query *query, const char *path,
     struct history_page *page)
 {
     struct item last = { .path = NULL }, next = { .row.kind = NO_ROW }, earlier = { .path = NULL };
 
+    if (omits_present_rows(self, query) && exists_now(self, path))
+        return;
     if (query->rows == ROWS_LAST)
         find_last_row(self, path, &last);
     else
@@ -409,16 +434,19 @@ lower(struct view one, struct view other)
     return one.length == 0 || (other.length > 0 && view_compare(other, one) < 0) ? other : one;
 }
 
-/* Replace `path` with the next path below the directory that has a present, old or pending row. */
+/* Replace `path` with the next path below the query's that has a present, old or pending row. */
 static bool
-next_path(const struct history *self, const char *directory, char path[PATH_BYTES_MAX + 1])
+next_path(const struct history *self, const struct history_query *query,
+    char path[PATH_BYTES_MAX + 1])
 {
+    const char *directory = query->path;
     const size_t index = pending_up_to(self, path);
     struct item present = { .path = NULL }, old = { .path = NULL };
     struct view next;
 
-    manifest_first(self->manifest, (struct item_search){ ITEMS_BELOW, directory, .after = path },
-        &present);
+    if (!omits_present_rows(self, query))
+        manifest_first(self->manifest,
+            (struct item_search){ ITEMS_BELOW, directory, .after = path }, &present);
     manifest_first(self->manifest,
         (struct item_search){ ITEMS_OLD_BELOW, directory, .after = path }, &old);
     next = lower(present.row.path, old.row.origin);
@@ -465,7 +493,7 @@ history_page(const struct history *self, const struct history_query *query,
     if (query->after && strcmp(query->after, path) > 0)
         snprintf(path, sizeof path, "%s", query->after);
     for (size_t steps = 0; steps < PAGE_STEPS && page->rows.length < PAGE_BYTES; steps++) {
-        if (!next_path(self, query->path, path))
+        if (!next_path(self, query, path))
             return;
         if (history_query_has(query, view_of(path)))
             add_rows(self, query, path, page);

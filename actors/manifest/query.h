@@ -27,6 +27,7 @@ struct history_query {
     bool is_consistent; /* show the newest kept point up to `at_ns`, without later rows */
     enum history_rows rows;
     uint64_t until_ns; /* ROWS_ALL goes on with the changes of `after` up to this time */
+    bool wants_ended;  /* with ROWS_LAST: the paths that exist now may be left out */
 };
 
 struct history_point {

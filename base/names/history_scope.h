@@ -18,6 +18,7 @@ enum history_rows {
     ROWS_AT_TIME, /* the row that the path had at the given time */
     ROWS_LAST,    /* the last file or directory at each path, even if it was removed since */
     ROWS_ALL,     /* every change of each path, the newest first */
+    ROWS_ENDED,   /* like ROWS_LAST, but paths that exist now may be left out */
 };
 
 /* Thinning spares so many versions of a file from the start of each day, and from its end. */

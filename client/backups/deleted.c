@@ -9,8 +9,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+enum { LOOKUPS_MAX = 32 }; /* after so many paths, we list what is there instead */
+
 struct subtraction {
+    struct knarr *knarr;
     const struct earlier_listing *asked;
+    unsigned lookups;
+    bool is_listed;
+    struct knarr_result result; /* of the listing */
     char uri[URI_BYTES_MAX + 1];
     void *present; /* a tsearch(3) tree of URIs */
 };
@@ -31,21 +37,42 @@ add_present(void *context, const struct knarr_entry *entry)
     return true;
 }
 
-/* False: the primary has not answered. A missing directory is an answer. */
+/* A missing path is an answer, too. */
 static bool
-list_present(struct knarr *knarr, struct subtraction *self, struct knarr_result *result)
+is_answer(const struct knarr_result *result)
+{
+    return result->outcome == KNARR_DONE ||
+        strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) == 0 ||
+        strcmp(result->cause, cause_name(CAUSE_NOT_A_DIRECTORY)) == 0;
+}
+
+static bool
+look_up(struct subtraction *self, const char *uri)
+{
+    struct knarr_result result;
+    bool is_answered;
+
+    knarr_stat(self->knarr, uri, add_present, self, &result);
+    is_answered = is_answer(&result);
+    knarr_result_clear(&result);
+    return is_answered;
+}
+
+/* See to it that `present` has the URI if the primary does. False: the primary has not answered. */
+static bool
+learn_presence(struct subtraction *self, const char *uri)
 {
     const enum history_scope scope = self->asked->scope;
 
+    if (self->is_listed || (self->lookups++ < LOOKUPS_MAX && look_up(self, uri)))
+        return true;
+    self->is_listed = true;
     if (scope == SCOPE_PATH)
-        knarr_stat(knarr, self->uri, add_present, self, result);
+        knarr_stat(self->knarr, self->uri, add_present, self, &self->result);
     else
-        knarr_list(knarr, self->uri, scope == SCOPE_TREE ? 0 : 1, true, add_present, self, result);
-    if (result->outcome != KNARR_DONE && strcmp(result->cause, cause_name(CAUSE_NOT_FOUND)) != 0 &&
-        strcmp(result->cause, cause_name(CAUSE_NOT_A_DIRECTORY)) != 0)
-        return false;
-    knarr_result_clear(result);
-    return true;
+        knarr_list(self->knarr, self->uri, scope == SCOPE_TREE ? 0 : 1, true, add_present, self,
+            &self->result);
+    return is_answer(&self->result);
 }
 
 /*
@@ -55,12 +82,15 @@ list_present(struct knarr *knarr, struct subtraction *self, struct knarr_result 
 static bool
 pass_if_absent(void *context, const struct earlier_entry *found)
 {
-    const struct subtraction *self = context;
+    struct subtraction *self = context;
     const char *uri = found->entry.uri;
-    const bool is_deleted = found->exists && found->since_ns <= self->asked->time.at_ns &&
-        view_begins(view_of(uri), self->uri) && !tfind(uri, &self->present, compare_uris);
 
-    return !is_deleted || self->asked->on_entry(self->asked->context, found);
+    if (!found->exists || found->since_ns > self->asked->time.at_ns ||
+        !view_begins(view_of(uri), self->uri))
+        return true;
+    return learn_presence(self, uri) &&
+        (tfind(uri, &self->present, compare_uris) ||
+            self->asked->on_entry(self->asked->context, found));
 }
 
 static void
@@ -76,13 +106,18 @@ enum knarr_outcome
 earlier_list_deleted(struct knarr *knarr, struct earlier_listing *listing,
     struct knarr_result *result)
 {
-    struct subtraction self = { listing, .present = NULL };
+    struct subtraction self = { knarr, listing, .present = NULL };
     struct earlier_listing last = { listing->time, listing->path, listing->scope, pass_if_absent,
-        pass_backup, &self, .rows = ROWS_LAST };
+        pass_backup, &self, .rows = ROWS_ENDED };
 
     path_to_uri(view_of(listing->path), self.uri);
-    if (list_present(knarr, &self, result))
-        earlier_list(knarr, &last, result);
+    earlier_list(knarr, &last, result);
+    if (self.is_listed && !is_answer(&self.result)) {
+        knarr_result_clear(result);
+        *result = self.result;
+    } else if (self.is_listed) {
+        knarr_result_clear(&self.result);
+    }
     listing->is_uncertain = last.is_uncertain;
     tdestroy(self.present, free);
     return result->outcome;

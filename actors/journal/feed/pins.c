@@ -19,6 +19,7 @@
 #include "actors/journal/rows/rows.h"
 #include "backends/place/marker.h"
 #include "base/clock.h"
+#include "base/names/history_scope.h"
 
 #include <string.h>
 
@@ -184,9 +185,13 @@ add_frozen_reach(struct journal *self, struct message_reach reach, struct bytes 
 static void
 pass_listing(struct journal *self, const struct message_list_past *m, bool is_own)
 {
+    struct message passed = { .tag = LIST_PAST, .list_past = *m };
     struct bytes reaches = { NULL, 0, 0 };
     struct body body;
 
+    if (m->rows == ROWS_ENDED &&
+        self->lost_position > 0) /* the rows of lost files have not ended */
+        passed.list_past.rows = ROWS_LAST;
     for (unsigned b = 0; b < self->backup_count; b++) {
         const struct place_record *record = &self->feeds->at[b].record;
 
@@ -203,8 +208,7 @@ pass_listing(struct journal *self, const struct message_list_past *m, bool is_ow
     if (!is_own)
         lost_rows_pack(self, m, &reaches);
     body_take(&body, &reaches);
-    host_post(self->host, "verifier", &(struct message){ .tag = LIST_PAST, .list_past = *m },
-        &body);
+    host_post(self->host, "verifier", &passed, &body);
 }
 
 void

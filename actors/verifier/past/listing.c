@@ -23,7 +23,6 @@ struct past_listing {
     const struct message_list_past *asked;
     struct view reaches;
     uint64_t plain_ns; /* as in REACH; UINT64_MAX: no row needs a MAC */
-    struct bytes question;
     struct history_query query;
     struct lost_rows lost;
 
@@ -142,13 +141,15 @@ take_page(struct past_listing *self, size_t index, struct view answer)
     return true;
 }
 
+/* Replace the backup's page. The question has no hash, which an encrypted backup must not learn. */
 static void
-ask_backup(struct fiber *fiber, size_t index, void *context)
+ask_for_rows(struct past_listing *self, struct fiber *fiber, size_t index, uint64_t rows)
 {
-    struct past_listing *self = context;
+    const struct message_list_past *m = self->asked;
     struct histories_backup *backup = &self->histories->backups[index];
     struct report *failure = &self->failures[index];
-    struct bytes answer = { NULL, 0, 0 };
+    struct bytes question = { NULL, 0, 0 }, answer = { NULL, 0, 0 };
+    enum outcome outcome;
 
     history_page_fini(&self->pages[index]);
     self->spans[index] = (struct message_span){ .keep_days = 0 };
@@ -156,13 +157,35 @@ ask_backup(struct fiber *fiber, size_t index, void *context)
         return;
     if (self->asked->backup.length > 0)
         backup->retry_ms = 0;
-    if (histories_ask(backup, fiber, bytes_view(&self->question), &answer, failure) != DONE)
+    message_append(&(struct message){ .tag = LIST_PAST,
+                       .list_past = { .path = m->path,
+                           .after = m->after,
+                           .scope = m->scope,
+                           .rows = rows,
+                           .at_ns = m->at_ns,
+                           .is_consistent = m->is_consistent } },
+        &question);
+    outcome = histories_ask(backup, fiber, bytes_view(&question), &answer, failure);
+    bytes_free(&question);
+    if (outcome != DONE)
         return;
     failure->text[0] = '\0';
     if (!take_page(self, index, bytes_view(&answer)))
         report_set(failure, RETRY, CAUSE_NETWORK, "the answer is invalid");
     check_macs(self, index);
     bytes_free(&answer);
+}
+
+/* A backup that lags cannot tell which of its rows have ended, so we then need them all. */
+static void
+ask_backup(struct fiber *fiber, size_t index, void *context)
+{
+    struct past_listing *self = context;
+
+    ask_for_rows(self, fiber, index, self->asked->rows);
+    if (self->query.wants_ended && !self->failures[index].text[0] &&
+        self->pages[index].span.reached_ns < self->query.at_ns)
+        ask_for_rows(self, fiber, index, ROWS_LAST);
 }
 
 /* Return true if no answer is final, and a working backup may soon have more rows or a later point. */
@@ -407,15 +430,6 @@ listing_job(struct fiber *fiber, void *histories, void *take_envelope, struct re
     self->reaches = body_view(envelope_body(envelope));
     self->plain_ns = plain_ns_of(self);
     self->query = history_query_of(m, path, after);
-    /* An encrypted backup must not learn the plain hash. */
-    message_append(&(struct message){ .tag = LIST_PAST,
-                       .list_past = { .path = m->path,
-                           .after = m->after,
-                           .scope = m->scope,
-                           .rows = m->rows,
-                           .at_ns = m->at_ns,
-                           .is_consistent = m->is_consistent } },
-        &self->question);
     lost_rows_init(&self->lost, self->reaches, m->backup.length == 0 && !self->query.is_consistent);
     if (ask_backups(self, fiber) &&
         lost_rows_locate(&self->lost, histories, fiber, self->pages, &self->query, self->failures))
@@ -427,7 +441,6 @@ listing_job(struct fiber *fiber, void *histories, void *take_envelope, struct re
     for (size_t i = 0; i < BACKUPS_MAX; i++)
         history_page_fini(&self->pages[i]);
     lost_rows_fini(&self->lost);
-    bytes_free(&self->question);
     envelope_close(&envelope);
     free(after);
     free(path);
