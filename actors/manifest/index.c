@@ -5,6 +5,7 @@
 #include "base/names/object.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { PAGE_ITEMS = 256 };
 enum { DUE_AT_ONCE_MS = 1 }; /* a time that has long passed */
@@ -70,10 +71,19 @@ index_omits(const struct manifest *self, const struct item *item)
     const bool is_whole_version = item->copy.exists && item->copy.chain == 0 && !item->row.moved;
     char path[PRIOR_PATH_BYTES];
 
-    if (!self->omits_history)
+    if (!self->filter.omits_history)
         return false;
     return item_ended_before_point(item, &self->newest) ||
         (is_whole_version && strcmp(item->path, prior_path(item->copy.hash, path)) == 0);
+}
+
+bool
+item_is_in_focus(const struct item *item, const char *focus)
+{
+    const struct view path = item_origin(item), top = view_of(focus);
+
+    return (path.length <= top.length && memcmp(path.at, focus, path.length) == 0) ||
+        path_is_under(path, top) || path_is_internal(path) || path_is_in_snapshot(path);
 }
 
 /* Keep the sums of the versions right. Content of an unknown file counts under its own name. */
@@ -187,9 +197,14 @@ index_replay(struct manifest *self, struct view items)
 
         if (index_omits(self, &item))
             continue;
-        manifest_get(self, item.path, &old);
         row_replay(&merged.row, &self->head);
         note_removal(self, &merged);
+        if (self->filter.focus && !item_is_in_focus(&item, self->filter.focus)) {
+            if (item_is_valid_row(&merged, &self->newest))
+                self->filter.omitted_seq = MAX(self->filter.omitted_seq, merged.row.seq);
+            continue;
+        }
+        manifest_get(self, item.path, &old);
         if (item.row.state == ITEM_ANNOUNCED && !item.copy.exists)
             merged.copy = old.copy;
         if (old.row.state == ITEM_FAILED && item.row.state == ITEM_ANNOUNCED &&

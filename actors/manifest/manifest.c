@@ -616,7 +616,7 @@ rebuild(struct manifest *self, struct blocking place, struct segment *segment,
 
     *self = (struct manifest){ .index = self->index,
         .has_segments = true,
-        .omits_history = self->omits_history,
+        .filter = { self->filter.omits_history, self->filter.focus, .omitted_seq = 0 },
         .head.first = 1,
         .oldest = 1 };
     catalog_items_clear(self->index);

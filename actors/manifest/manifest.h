@@ -61,9 +61,13 @@ struct manifest {
     bool will_have_secrets; /* set by the owner: so will items that are not written yet */
     bool may_be_replaced;   /* set by the owner: a late request may have replaced a segment */
     bool wants_shrink;      /* set by the owner: save the index, and give its unused space back */
-    bool omits_history;     /* set by a reader before the opening: see index_omits() */
-    bool had_plain;         /* at the opening: old items may tell about former plain copies */
-    struct report refusal;  /* the place has denied the last check; or an empty text */
+    struct index_filter {
+        bool omits_history;   /* set by a reader before the opening: see index_omits() */
+        const char *focus;    /* likewise, or NULL: see item_is_in_focus() */
+        uint64_t omitted_seq; /* the highest one of the valid rows outside that focus */
+    } filter;
+    bool had_plain;        /* at the opening: old items may tell about former plain copies */
+    struct report refusal; /* the place has denied the last check; or an empty text */
 
     /* Private. */
     uint8_t checksum[CONTENT_HASH_BYTES];         /* of the last segment */
@@ -114,6 +118,12 @@ typedef bool segment_visitor(void *context, const struct message_segment *, stru
 enum outcome manifest_each_segment(struct blocking, segment_visitor *each, void *context,
     struct report *);
 void manifest_close(struct manifest *); /* the index returns to its last save */
+
+/*
+ * Return true if a reader of the tree at `focus` needs the item in its index. It needs the rows of the
+ * parents, too, and for a database's log those of the database, whose path the log's begins with.
+ */
+bool item_is_in_focus(const struct item *, const char *focus);
 
 bool manifest_get(struct manifest *, const char *path, struct item *);     /* as item_next() */
 bool manifest_first(struct manifest *, struct item_search, struct item *); /* the first match */

@@ -576,9 +576,12 @@ fetch_anywhere(struct attempt *attempt)
         if (own.source != SOURCE_JOURNAL && !tried[own.source])
             is_done = fetch_from(attempt, &own);
     free(own.path);
-    is_done = is_done || fetch_redirected(attempt) || fetch_listed(attempt, BY_HASH, tried) ||
+    is_done = is_done || fetch_redirected(attempt);
+    if (!is_done)
+        sources_widen(run, attempt->fiber);
+    is_done = is_done || fetch_listed(attempt, BY_HASH, tried) ||
         (run->conf->keys && fetch_listed(attempt, BY_TIME, tried));
-    is_done = is_done || (!is_replaced && fetch_any_kept(attempt));
+    is_done = is_done || ((!is_replaced || run_scope(run)[1]) && fetch_any_kept(attempt));
     if (is_done && !run->is_recheck) {
         run->summary.fetched.files++;
         run->summary.fetched.bytes += attempt->row.size;

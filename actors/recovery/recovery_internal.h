@@ -248,6 +248,7 @@ struct recovery_run {
     struct catalog *stopped_catalog; /* as in struct recovery_args */
     struct kit_search *kit_search;   /* as in struct recovery_args */
     unsigned kit_count;              /* of the backups whose kit the key opens */
+    bool is_widening;                /* a job is in sources_widen() */
     bool is_recheck;                 /* the second pass of a drill beside a server */
     uint64_t stride;                 /* a drill reads one in so many files */
     uint64_t turn;                   /* counts the files, from a random start */
@@ -474,6 +475,11 @@ void sources_close(struct recovery_run *);
 enum outcome source_reach(struct recovery_run *, struct recovery_source *, struct fiber *,
     struct report *);
 fiber_job source_load;
+/*
+ * For --to with a path, we first index only the items of that tree. Add all others, because its
+ * content may lie anywhere. Call before a search by hash.
+ */
+void sources_widen(struct recovery_run *, struct fiber *);
 enum outcome source_open_manifest(const struct recovery_run *, const struct recovery_source *,
     struct fiber *, struct manifest *, struct report *);
 void source_add_row(struct recovery_run *, struct recovery_source *, struct message_item,

@@ -517,18 +517,21 @@ read_marker(struct recovery_run *self, struct recovery_source *source, struct fi
         source->backup->place, source->name);
 }
 
+/* Add the items of the index, except for those of an earlier focus, which may be NULL. */
 static void
 add_items(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
-    struct manifest *manifest)
+    const char *known_focus)
 {
+    struct manifest *manifest = &source->manifest;
     struct item_pages pages = { ITEMS_BELOW, .directory = "/" };
     struct report report;
 
     while (self->outcome == DONE && manifest_next_page(manifest, &pages)) {
         while (item_pages_next(&pages)) {
-            if (is_only_history(&pages.item, &manifest->head))
+            if (is_only_history(&pages.item, &manifest->head) ||
+                (known_focus && item_is_in_focus(&pages.item, known_focus)))
                 continue;
-            if (source == &self->sources[SOURCE_BACKUPS])
+            if (source == &self->sources[SOURCE_BACKUPS] && !known_focus)
                 self->summary.done.files++; /* to show progress */
             add_item(self, source, &pages.item, &manifest->head);
             add_old_object(self, source, &pages.item);
@@ -551,6 +554,52 @@ source_open_manifest(const struct recovery_run *self, const struct recovery_sour
     return segments_read(source, fiber, has_secrets ? NULL : "", manifest, report);
 }
 
+/*
+ * Return the tree whose items are enough for now, or NULL. With encryption we need them all, because
+ * the MAC of a recovery point covers all of its files.
+ */
+static const char *
+choose_focus(const struct recovery_run *self)
+{
+    const char *top = self->kit_search ? self->kit_search->path : run_scope(self);
+
+    return top && top[0] && top[1] && !mac_is_required(self->conf) ? top : nullptr;
+}
+
+static void
+widen(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber)
+{
+    struct manifest whole = { .filter.omits_history = source->manifest.filter.omits_history };
+    const char *focus = source->manifest.filter.focus;
+    struct report report;
+
+    if (!run_check(self, source_open_manifest(self, source, fiber, &whole, &report), &report)) {
+        manifest_close(&whole);
+        return;
+    }
+    manifest_close(&source->manifest);
+    source->manifest = whole;
+    add_items(self, source, fiber, focus);
+}
+
+void
+sources_widen(struct recovery_run *self, struct fiber *fiber)
+{
+    struct waiter waiter = { .pool = host_pool(self->host), .fiber = fiber };
+
+    while (self->is_widening)
+        if (!pool_wait(&waiter, clock_ms() + BACKOFF_MS))
+            return;
+    self->is_widening = true;
+    for (unsigned i = SOURCE_BACKUPS; i < self->source_count && self->outcome == DONE; i++) {
+        struct recovery_source *source = &self->sources[i];
+
+        if (source->answers && source->manifest.index && source->manifest.filter.focus)
+            widen(self, source, fiber);
+    }
+    self->is_widening = false;
+}
+
 /* Add a backup's manifest to the inventory. */
 static enum outcome
 read_manifest(struct recovery_run *self, struct recovery_source *source, struct fiber *fiber,
@@ -562,7 +611,8 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
     bool is_outdated;
 
     manifest_close(manifest);
-    manifest->omits_history = !run_time(self);
+    manifest->filter.omits_history = !run_time(self);
+    manifest->filter.focus = choose_focus(self);
     outcome = source_open_manifest(self, source, fiber, manifest, report);
     /*
      * A manifest from before the place was the primary can only tell us about the past:
@@ -593,8 +643,12 @@ read_manifest(struct recovery_run *self, struct recovery_source *source, struct 
         if (manifest->removed_seq <= SEQ_MAX)
             source->marker.seq = MAX(source->marker.seq, manifest->removed_seq);
     }
+    if (outcome == DONE && !is_outdated && manifest->filter.omitted_seq <= SEQ_MAX)
+        source->highest = MAX(source->highest, manifest->filter.omitted_seq);
     if (outcome == DONE && !is_outdated)
-        add_items(self, source, fiber, manifest);
+        add_items(self, source, fiber, nullptr);
+    else
+        manifest->filter.focus = nullptr; /* there is nothing to widen */
     if (outcome != DONE)
         manifest_close(manifest);
     if (outcome != DONE && report->cause == CAUSE_ARCHIVED)

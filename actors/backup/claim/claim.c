@@ -216,7 +216,7 @@ static enum outcome
 mark_place(struct backup *self, struct backend_args args, const struct marker *wanted,
     struct place *place, struct report *report)
 {
-    struct records records = { self, .manifest.omits_history = true, .outcome = DONE };
+    struct records records = { self, .manifest.filter.omits_history = true, .outcome = DONE };
     enum outcome outcome;
 
     if (place->encryption == ENCRYPTION_UNKNOWN && !args.encrypted.holder) {

@@ -575,7 +575,65 @@ a_day_of_a_former_primary_is_no_month_and_hides_none(void)
     history_page_fini(&page);
 }
 
+static size_t
+count_last_rows(void)
+{
+    const struct message_list_past asked = { .scope = SCOPE_TREE, .rows = ROWS_ENDED, .at_ns = 9 };
+    const struct history_query query = history_query_of(&asked, "/d", "");
+    struct history_page page = { .end = NULL };
+    struct item item = { .path = NULL };
+    size_t count = 0;
+
+    history_page(&history, &query, &page);
+    for (struct view rest = bytes_view(&page.rows); item_next(&rest, &item);)
+        count += item.row.kind == PUT;
+    history_page_fini(&page);
+    return count;
+}
+
+static void
+a_list_of_ended_rows_has_present_ones_only_in_a_new_series(void)
+{
+    begin();
+    put("/d/a", PUT, 2, 0);
+    put("/d/b", PUT, 3, 4);
+    put("/d/c", PUT, 4, 5);
+    put("/d/c", PUT, 5, 0);
+    check(count_last_rows() == 1);
+    manifest.head.series_arrival = 6;
+    check(count_last_rows() == 3);
+}
+
+static void
+an_index_with_a_focus_takes_only_the_rows_of_that_tree(void)
+{
+    static const struct {
+        const char *path;
+        bool is_taken;
+    } rows[] = { { "/a", true }, { "/a/db", true }, { "/a/db-wal", true }, { "/a/db-wal/x", true },
+        { "/a/db-wall", false }, { "/a/db/x", false }, { "/a/other", false }, { "/b", false } };
+    constexpr size_t count = sizeof rows / sizeof *rows;
+    struct bytes packed = { NULL, 0, 0 };
+    struct item item = { .path = NULL };
+
+    begin();
+    manifest.newest = manifest.head;
+    manifest.filter.focus = "/a/db-wal";
+    for (size_t i = 0; i < count; i++)
+        item_pack(&(struct item){ .row = row_of(rows[i].path, 1 + i) }, &packed);
+    check(index_replay(&manifest, bytes_view(&packed)) == packed.length);
+    for (size_t i = 0; i < count; i++)
+        check(manifest_get(&manifest, rows[i].path, &item) == rows[i].is_taken);
+    check(manifest.filter.omitted_seq == count);
+    item_fini(&item);
+    bytes_free(&packed);
+}
+
 static const struct test tests[] = {
+    { "a list of ended rows has present ones only in a new series",
+        a_list_of_ended_rows_has_present_ones_only_in_a_new_series },
+    { "an index with a focus takes only the rows of that tree",
+        an_index_with_a_focus_takes_only_the_rows_of_that_tree },
     { "a point before a late month is offered while it is kept",
         a_point_before_a_late_month_is_offered_while_it_is_kept },
     { "a day of a former primary is no month, and hides none",
