@@ -129,7 +129,8 @@ def test_adopt_takes_the_files_of_another_program_as_changes(site):
     os.mkdir(at(site, PRIMARY, "d/e"))
     for name in "d/e/new", "other":
         replace(at(site, PRIMARY, name), "added")
-    has(site.knarr("verify", "--adopt", ROOT + "d"), "2 adopted, 0 left", "primary: 1 file added")
+    has(site.knarr("verify", "--adopt", ROOT + "d"), "2 adopted, 0 left")
+    has(site.knarr("verify", code=1), "primary: 1 file added")
     site.refused("stat", ROOT + "other")
     site.refused("verify", "--adopt", ROOT + "typo")
     has(site.knarr("verify", "--adopt"), "1 adopted, 0 left")
