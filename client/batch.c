@@ -15,15 +15,20 @@
 #include "base/names/path.h"
 #include "client/change.h"
 #include "client/pages.h"
+#include "client/put.h"
 #include "transport/handover.h"
 
 #include <assert.h>
+
+enum { ASSEMBLIES_AT_ONCE = 48 }; /* fewer than the uploads that a connection may have */
 
 struct entry {
     struct message request;
     struct body body;
     char *uri, *to; /* `to` is NULL except for a MOVE */
     char *attributes;
+    char *from; /* the source of a copy, or NULL */
+    uint64_t from_version;
     batch_ended *ended;
     void *context;
     struct knarr_result result;
@@ -36,7 +41,7 @@ struct batch {
     bool waits;
     struct entry *entries;
     size_t count, capacity;
-    size_t bytes, handovers;
+    size_t bytes, handovers, assemblies;
     struct span span;            /* of this round */
     size_t sent[BATCH_REQUESTS]; /* the index of the entry for each request of this round */
     size_t open_count, answered_count;
@@ -76,7 +81,7 @@ send_request(struct batch *self, size_t i)
     if (self->open_count == 0)
         self->span.first = self->span.last;
     self->sent[self->open_count++] = i;
-    if (entry->request.tag != WRITE)
+    if (entry->request.tag != WRITE && entry->request.tag != ASSEMBLE)
         return session_send_message(self->session, &entry->request, NULL, &self->report);
     body_share(&body, &entry->body);
     return session_send_message(self->session, &entry->request, &body, &self->report);
@@ -179,6 +184,49 @@ run_round(struct batch *self)
     return outcome == RETRY && may_repeat(self) ? DONE : outcome;
 }
 
+/* ---- the sources of small copies ------------------------------------------------------------- */
+
+static void
+on_source(void *context, struct batch_answer *answer)
+{
+    struct entry *entry = context;
+
+    entry->is_answered =
+        answer->result.outcome != KNARR_DONE || answer->result.size != entry->request.write.size;
+    if (entry->is_answered)
+        result_report(&entry->result, RETRY,
+            &(struct report){ CAUSE_CONFLICT, "the source could not be read as it was" });
+    else
+        body_move(&entry->body, answer->body);
+    knarr_result_clear(&answer->result);
+}
+
+static void
+read_sources(struct batch *self)
+{
+    struct batch *reads = nullptr;
+
+    for (struct entry *entry = self->entries; entry < self->entries + self->count; entry++) {
+        if (!entry->from || entry->request.tag != WRITE)
+            continue;
+        reads = reads ? reads : batch_new(self->session, false);
+        batch_add(reads,
+            &(struct message){ .tag = READ,
+                .read = { .uri = view_of(entry->from),
+                    .length = entry->request.write.size,
+                    .version = entry->from_version,
+                    .consistency = KNARR_FRESH,
+                    .verifies = true } },
+            nullptr, on_source, entry);
+    }
+    if (!reads)
+        return;
+    batch_run(reads);
+    batch_free(&reads);
+    for (size_t i = 0; i < self->count; i++)
+        self->answered_count += self->entries[i].is_answered;
+}
+
 /* ---- the batch ------------------------------------------------------------------------------- */
 
 /* Call the callbacks, and empty the batch. The unanswered requests get `outcome`, and the report. */
@@ -190,16 +238,18 @@ end_entries(struct batch *self, enum outcome outcome)
 
         if (!entry->is_answered)
             result_report(&answer.result, outcome, &self->report);
+        answer.body = entry->content ? envelope_body(entry->content) : &entry->body;
         if (entry->content)
-            answer.content = body_view(envelope_body(entry->content));
+            answer.content = body_view(answer.body);
         entry->ended(entry->context, &answer);
         envelope_close(&entry->content);
         body_clear(&entry->body);
         free(entry->uri);
         free(entry->to);
         free(entry->attributes);
+        free(entry->from);
     }
-    self->count = self->answered_count = self->bytes = self->handovers = 0;
+    self->count = self->answered_count = self->bytes = self->handovers = self->assemblies = 0;
 }
 
 void
@@ -207,6 +257,7 @@ batch_run(struct batch *self)
 {
     enum outcome outcome = DONE;
 
+    read_sources(self);
     while (outcome == DONE && self->answered_count < self->count)
         outcome = run_round(self);
     /* After one wait has failed, each further one would only use up its timeout, too. */
@@ -229,7 +280,9 @@ uri_of(struct message *request)
     switch (request->tag) {
     case READ: return &request->read.uri;
     case WRITE: return &request->write.uri;
+    case ASSEMBLE: return &request->assemble.uri;
     case MAKE: return &request->make.uri;
+    case DELETE_EMPTY: return &request->delete_empty.uri;
     case DELETE: return &request->delete.uri;
     case MOVE: return &request->move.uri;
     default: assert(request->tag == MODE); return &request->mode.uri;
@@ -242,6 +295,7 @@ attributes_of(struct message *request)
 {
     switch (request->tag) {
     case WRITE: return &request->write.attributes;
+    case ASSEMBLE: return &request->assemble.attributes;
     case MAKE: return &request->make.attributes;
     case MODE: return &request->mode.attributes;
     default: return NULL;
@@ -258,17 +312,13 @@ keep(struct view *text)
     return copy;
 }
 
-void
-batch_add(struct batch *self, const struct message *request, struct body *take_body,
+static struct entry *
+add_entry(struct batch *self, const struct message *request, struct body *take_body, size_t bytes,
     batch_ended *ended, void *context)
 {
-    const size_t bytes = request->tag == READ ? (size_t) request->read.length
-        : request->tag == WRITE               ? (size_t) request->write.size
-                                              : 0;
     struct entry *entry;
     struct view *attributes;
 
-    assert(bytes <= BATCH_FILE_BYTES);
     if (self->count == BATCH_REQUESTS || self->bytes + bytes > BATCH_BYTES)
         batch_run(self);
     if (self->count == self->capacity) {
@@ -287,9 +337,67 @@ batch_add(struct batch *self, const struct message *request, struct body *take_b
     else
         body_init(&entry->body);
     self->bytes += bytes;
+    return entry;
+}
+
+void
+batch_add(struct batch *self, const struct message *request, struct body *take_body,
+    batch_ended *ended, void *context)
+{
+    const size_t bytes = request->tag == READ ? (size_t) request->read.length
+        : request->tag == WRITE               ? (size_t) request->write.size
+                                              : 0;
+
+    assert(bytes <= BATCH_FILE_BYTES);
+    add_entry(self, request, take_body, bytes, ended, context);
     self->handovers += request->tag == WRITE && request->write.handover != 0;
     if (self->handovers == HANDOVERS_AT_ONCE)
         batch_run(self);
+}
+
+bool
+batch_add_copy(struct batch *self, const struct knarr_entry *source, const char *to,
+    const struct knarr_write_options *options, batch_ended *ended, void *context)
+{
+    struct message request = write_message(0, to, source->size, options);
+    struct body parts;
+
+    if (source->size > BATCH_BYTES || source->version == 0)
+        return false;
+    const bool assembles = put_copy_message(to, source, options, &request, &parts);
+    struct entry *entry = add_entry(self, &request, assembles ? &parts : nullptr,
+        (size_t) source->size, ended, context);
+
+    entry->from = view_dup(view_of(source->uri));
+    entry->from_version = source->version;
+    if (assembles)
+        entry->request.assemble.from = view_of(entry->from);
+    self->assemblies += assembles;
+    if (self->assemblies == ASSEMBLIES_AT_ONCE)
+        batch_run(self);
+    return true;
+}
+
+static void
+take_result(void *result, struct batch_answer *answer)
+{
+    *(struct knarr_result *) result = answer->result;
+}
+
+void
+batch_repeat_if_busy(struct knarr *session, bool waits, struct batch_answer *answer)
+{
+    struct knarr_result *result = &answer->result;
+
+    if (result->outcome != KNARR_RETRY || result->seq > 0 ||
+        strcmp(result->cause, cause_name(CAUSE_BUSY)) != 0)
+        return;
+    struct batch *alone = batch_new(session, waits);
+
+    knarr_result_clear(result);
+    batch_add(alone, answer->request, answer->body, take_result, result);
+    batch_run(alone);
+    batch_free(&alone);
 }
 
 static struct view

@@ -335,6 +335,22 @@ knarr_write(struct knarr *session, const char *uri, const void *bytes, size_t le
 
 /* ---- from files on the server ------------------------------------------------------------- */
 
+static struct message
+assemble_message(const char *uri, const char *from, const struct put_part *parts, size_t count,
+    const struct knarr_write_options *options, struct body *body)
+{
+    struct bytes list = { NULL, 0, 0 };
+
+    for (size_t i = 0; i < count; i++)
+        message_append(&(struct message){ PART, .part = { parts[i].number, parts[i].version } },
+            &list);
+    body_take(body, &list);
+    return (struct message){ .tag = ASSEMBLE,
+        .assemble = { 0, view_of(uri), view_of(from), options->how, options->mode,
+            acks_in_message(options), options->wait, options->timeout_ms, options->version,
+            view_of(options->attributes ? options->attributes : "") } };
+}
+
 enum knarr_outcome
 put_assemble(struct knarr *session, const char *uri, const char *from, const struct put_part *parts,
     size_t count, const struct knarr_write_options *given, struct knarr_result *result)
@@ -344,7 +360,6 @@ put_assemble(struct knarr *session, const char *uri, const char *from, const str
         .ending = { .result = result },
         .uri = uri,
         .is_complete = true };
-    struct bytes list = { NULL, 0, 0 };
     struct message message;
     enum outcome outcome;
     struct body body;
@@ -353,14 +368,8 @@ put_assemble(struct knarr *session, const char *uri, const char *from, const str
     outcome = connect_put(&self);
     if (outcome != DONE)
         return result_end(&self.ending, outcome);
-    for (size_t i = 0; i < count; i++)
-        message_append(&(struct message){ PART, .part = { parts[i].number, parts[i].version } },
-            &list);
-    body_take(&body, &list);
-    message = (struct message){ .tag = ASSEMBLE,
-        .assemble = { self.id, view_of(uri), view_of(from), options.how, options.mode,
-            acks_in_message(&options), options.wait, options.timeout_ms, options.version,
-            view_of(options.attributes ? options.attributes : "") } };
+    message = assemble_message(uri, from, parts, count, &options, &body);
+    message.assemble.id = self.id;
     self.has_begun = true;
     outcome = session_send_message(session, &message, &body, &self.ending.report);
     return run(&self, outcome);
@@ -379,6 +388,18 @@ put_copy(struct knarr *session, const char *uri, const struct knarr_entry *sourc
         return true;
     knarr_result_clear(result);
     return false;
+}
+
+bool
+put_copy_message(const char *uri, const struct knarr_entry *source,
+    const struct knarr_write_options *options, struct message *message, struct body *parts)
+{
+    const struct put_part whole = { 0, source->version };
+
+    if (source->size < SHARED_BYTES_MIN)
+        return false;
+    *message = assemble_message(uri, source->uri, &whole, 1, options, parts);
+    return true;
 }
 
 /* ---- in steps ---------------------------------------------------------------------------- */

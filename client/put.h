@@ -19,6 +19,8 @@
 #include "base/view.h"
 #include "client/knarr.h"
 
+struct body;
+struct message;
 struct put;
 
 enum put_state { PUT_SENT, PUT_ANSWERED, PUT_INTERRUPTED };
@@ -72,6 +74,9 @@ enum knarr_outcome put_assemble(struct knarr *, const char *uri, const char *fro
  */
 bool put_copy(struct knarr *, const char *uri, const struct knarr_entry *source,
     const struct knarr_write_options *, struct knarr_result *);
+/* Build the request of put_copy(), for a batch. False: the file is small, and nothing is built. */
+bool put_copy_message(const char *uri, const struct knarr_entry *source,
+    const struct knarr_write_options *, struct message *, struct body *parts);
 
 /*
  * Send a small write. Never waits. NULL: nothing was sent; use knarr_write. `uri` and the
