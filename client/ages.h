@@ -13,10 +13,6 @@
 /* The files with a `stored_position` from 1 to the result's `count` are at least so old. */
 enum knarr_outcome session_ask_aged(struct knarr *, uint64_t days, struct knarr_result *);
 
-/* Like knarr_remove(), but a file that was stored after this position is a "conflict". 0: any file. */
-enum knarr_outcome session_remove_stored_by(struct knarr *, const char *uri, uint64_t position,
-    const struct knarr_write_options *, struct knarr_result *);
-
 /* Like knarr_set_attributes(), but the file keeps its age. */
 enum knarr_outcome session_relabel(struct knarr *, const char *uri, const char *attributes,
     const struct knarr_write_options *, struct knarr_result *);

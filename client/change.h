@@ -25,6 +25,7 @@ struct message write_message(uint64_t id, const char *uri, uint64_t size,
     const struct knarr_write_options *);
 /* Build the requests of knarr_remove() and so on, still without an id. They borrow the URIs. */
 struct message remove_message(const char *uri, bool recursive, const struct knarr_write_options *);
+struct message remove_empty_message(const char *uri, const struct knarr_write_options *);
 struct message mkdir_message(const char *uri, const struct knarr_write_options *);
 struct message move_message(const char *uri, const char *to, const struct knarr_write_options *);
 struct message chmod_message(const char *uri, uint32_t mode, const struct knarr_write_options *);

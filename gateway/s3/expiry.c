@@ -136,11 +136,8 @@ struct sweep {
     struct listing listing; /* first, for on_object() */
     struct visit *visit;
     const struct lifecycle_rule *rule;
-    uint64_t aged; /* the answer for the rule's days */
-    struct judged {
-        char *key;
-        uint64_t stored_position;
-    } page[PAGE_OBJECTS];
+    uint64_t aged;                     /* the answer for the rule's days */
+    struct removal page[PAGE_OBJECTS]; /* with their keys on the heap */
     size_t count;
     uint64_t removed, resumed_ns;
     bool has_left_some; /* which the same answer may let expire */
@@ -157,7 +154,7 @@ on_object(struct listing *listing, const char *key, const struct object *object)
         self->has_left_some = true;
     else if (object->stored_position <= self->aged)
         self->page[self->count++] =
-            (struct judged){ view_dup(view_of(key)), object->stored_position };
+            (struct removal){ view_dup(view_of(key)), .stored_position = object->stored_position };
 }
 
 /* Pause as long as we have worked, to leave the server to its clients. False: the gateway ends. */
@@ -176,23 +173,20 @@ log_failure(const struct call *call, const char *key)
         log_quote(call->refusal.message));
 }
 
-/* An object that cannot be removed must not keep the others. False: it has failed. */
-static bool
-remove_object(struct sweep *self, const struct judged *object)
+/* An object that cannot be removed must not keep the others. */
+static void
+on_removed(void *context, const struct removal *object, bool)
 {
+    struct sweep *self = context;
     struct call *call = &self->visit->call;
-
-    call->reply.seq = 0;
-    object_remove(call,
-        &(struct removal){ .key = object->key, .stored_position = object->stored_position });
     const bool has_failed = call->refusal.error && call->refusal.error != S3_PRECONDITION_FAILED;
 
     if (has_failed && !self->has_left_some)
         log_failure(call, object->key);
     self->has_left_some |= has_failed;
     self->removed += call->reply.seq > 0;
+    call->reply.seq = 0;
     call->refusal.error = S3_NO_ERROR;
-    return !has_failed;
 }
 
 /* A promotion may have started all ages anew since the listing. False: the sweep must end. */
@@ -206,12 +200,14 @@ may_go_on(struct sweep *self)
 static bool
 remove_page(struct sweep *self)
 {
-    bool has_failed = false;
+    struct call *call = &self->visit->call;
 
-    for (size_t i = 0; i < self->count; i++) {
-        if ((i % BATCH_OBJECTS == 0 || has_failed) && !may_go_on(self))
+    for (size_t done = 0; done < self->count;) {
+        if (!may_go_on(self))
             return false;
-        has_failed = !remove_object(self, &self->page[i]);
+        call->reply.seq = 0;
+        done += objects_remove(call, self->page + done, MIN(self->count - done, BATCH_OBJECTS),
+            on_removed, self);
     }
     return self->count > 0 || pause_sweep(self);
 }
@@ -228,7 +224,7 @@ sweep_pages(struct sweep *self)
         self->listing.is_truncated = false;
         goes_on = listing_walk(&self->listing, on_object) && remove_page(self);
         for (size_t i = 0; i < self->count; i++)
-            free(self->page[i].key);
+            free((char *) self->page[i].key);
     } while (goes_on && self->listing.is_truncated);
     return goes_on;
 }

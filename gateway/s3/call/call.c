@@ -163,14 +163,6 @@ note_change(struct reply *self, uint64_t seq, uint64_t acked)
 }
 
 void
-reply_append(struct reply *self, const struct reply *more)
-{
-    bytes_add(&self->body, bytes_view(&more->body));
-    if (note_change(self, more->seq, more->acked))
-        bytes_add(&self->copies, bytes_view(&more->copies));
-}
-
-void
 reply_clear(struct reply *self)
 {
     bytes_free(&self->headers);

@@ -157,7 +157,6 @@ void replace_controls(char *text); /* with spaces */
 void reply_header(struct call *, const char *name, struct view value);
 void reply_number(struct call *, const char *name, uint64_t);
 void reply_etag(struct call *, const char *etag);
-void reply_append(struct reply *, const struct reply *more); /* the body and the receipt */
 void reply_clear(struct reply *); /* also removes the content and the receipt */
 
 static inline bool

@@ -28,6 +28,21 @@ key_lock(struct s3_service *self, struct key_lock *lock, char *take_name)
     pthread_mutex_unlock(&self->mutex);
 }
 
+bool
+key_try_lock(struct s3_service *self, struct key_lock *lock, char *take_name)
+{
+    pthread_mutex_lock(&self->mutex);
+    const bool is_free = !is_locked(self, take_name);
+
+    lock->name = is_free ? take_name : nullptr;
+    if (is_free)
+        LL_PREPEND(self->locks, lock);
+    pthread_mutex_unlock(&self->mutex);
+    if (!is_free)
+        free(take_name);
+    return is_free;
+}
+
 void
 key_unlock(struct s3_service *self, struct key_lock *lock)
 {

@@ -17,10 +17,9 @@ struct key_lock {
 
 struct s3_service {
     struct gateway *gateway;
-    char **secrets;        /* for each access key in ov.conf; NULL: that key is not usable */
-    struct job sweeper;    /* gateway/s3/expiry.h */
-    int new_rules;         /* an eventfd that wakes the sweeper */
-    atomic_size_t helpers; /* extra jobs that work for DeleteObjects */
+    char **secrets;     /* for each access key in ov.conf; NULL: that key is not usable */
+    struct job sweeper; /* gateway/s3/expiry.h */
+    int new_rules;      /* an eventfd that wakes the sweeper */
     _Atomic uint64_t directory_made_ms; /* see service_run() */
     pthread_mutex_t mutex;
     pthread_cond_t unlocked;
@@ -33,6 +32,8 @@ struct s3_service {
  * Conditions do not depend on these locks: the server compares versions.
  */
 void key_lock(struct s3_service *, struct key_lock *, char *take_name);
+/* Return false instead of waiting.  So you may hold any other locks. */
+bool key_try_lock(struct s3_service *, struct key_lock *, char *take_name);
 void key_unlock(struct s3_service *, struct key_lock *);
 
 /*

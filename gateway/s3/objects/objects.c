@@ -1,16 +1,21 @@
 #include "gateway/s3/objects/objects.h"
 
 #include "base/attributes.h"
+#include "base/cleanup.h"
 #include "base/mtime.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "base/names/utf8.h"
+#include "base/text_set.h"
 #include "client/ages.h"
+#include "client/batch.h"
+#include "client/change.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/wire/text.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define EMPTY_ETAG "d41d8cd98f00b204e9800998ecf8427e"
 
@@ -90,11 +95,16 @@ names_directory(const struct bucket_root *bucket, const char *key)
     return bucket->is_mapped && key[strlen(key) - 1] == '/';
 }
 
+static char *
+lock_name(const struct call *call, struct view key)
+{
+    return memory_print("%s/%s/%.*s", call->access->account, call->bucket.name, VIEW(key));
+}
+
 static void
 lock(struct call *call, struct key_lock *held, struct view key)
 {
-    key_lock(call->service, held,
-        memory_print("%s/%s/%.*s", call->access->account, call->bucket.name, VIEW(key)));
+    key_lock(call->service, held, lock_name(call, key));
 }
 
 /* ---- finding -------------------------------------------------------------------------------- */
@@ -556,22 +566,61 @@ object_key_fits(struct call *call)
 
 /* ---- removing ------------------------------------------------------------------------------- */
 
+/* The removal of one object, among those that share their waits. */
+struct removing {
+    struct call *call;
+    const struct removal *removal;
+    struct key_lock held;
+    bool is_open; /* another attempt is due */
+    struct object old;
+    bool may_go;   /* `old` exists, and meets the conditions */
+    char *emptied; /* a URI that has just gone, so that its directory may be empty; or NULL */
+    struct refusal refusal;
+    struct knarr_result result;
+};
+
+static void
+on_parent_removed(void *context, struct batch_answer *answer)
+{
+    struct removing *self = context;
+
+    if (answer->result.outcome == KNARR_DONE)
+        self->emptied = view_dup(view_of(answer->uri));
+    knarr_result_clear(&answer->result);
+}
+
 /*
- * Remove the empty directories above `uri`.  A failure leaves an empty directory, and listings pass
- * over such a directory.
+ * Remove the empty directories above the removed files, one level after the other.  A failure leaves an
+ * empty directory, and listings pass over such a directory.
  */
 static void
-remove_parents(struct call *call, char *uri)
+remove_parents(struct call *call, struct batch *batch, struct removing *all, size_t count)
 {
-    struct knarr_result result = { .outcome = KNARR_DONE };
+    for (bool goes_on = true; goes_on;) {
+        struct text_set *asked = nullptr;
 
-    while (result.outcome == KNARR_DONE) {
-        *strrchr(uri, '/') = '\0';
-        if (strlen(uri) <= strlen(call->bucket.uri))
-            return;
-        knarr_remove_empty(call->knarr, uri, &without_waiting, &result);
-        knarr_result_clear(&result);
+        for (struct removing *self = all; self < all + count; self++) {
+            AUTO_FREE char *uri = self->emptied;
+
+            self->emptied = nullptr;
+            if (!uri)
+                continue;
+            *strrchr(uri, '/') = '\0';
+            const struct message request = remove_empty_message(uri, &without_waiting);
+
+            if (strlen(uri) > strlen(call->bucket.uri) && text_set_add(&asked, uri))
+                batch_add(batch, &request, nullptr, on_parent_removed, self);
+        }
+        goes_on = asked;
+        text_set_clear(&asked);
+        batch_run(batch);
     }
+}
+
+static void
+ignore_answer(void *, struct batch_answer *answer)
+{
+    knarr_result_clear(&answer->result);
 }
 
 /*
@@ -579,18 +628,18 @@ remove_parents(struct call *call, char *uri)
  * file, which must not come back.
  */
 static void
-remove_hidden(struct call *call, const struct removal *removal, const struct object *visible)
+remove_hidden(struct batch *batch, const struct removing *self)
 {
+    const struct bucket_root *bucket = &self->call->bucket;
     struct refusal impossible = {};
-    char *shadowed = object_uri(&call->bucket, view_of(removal->key), true, &impossible);
-    struct knarr_result result;
+    AUTO_FREE char *shadowed = object_uri(bucket, view_of(self->removal->key), true, &impossible);
 
-    if (shadowed && !call->bucket.is_mapped && strcmp(shadowed, visible->uri) != 0) {
-        session_remove_stored_by(call->knarr, shadowed, removal->stored_position, &without_waiting,
-            &result);
-        knarr_result_clear(&result);
-    }
-    free(shadowed);
+    if (!shadowed || bucket->is_mapped || strcmp(shadowed, self->old.uri) == 0)
+        return;
+    struct message request = remove_message(shadowed, false, &without_waiting);
+
+    request.delete.stored_by = self->removal->stored_position;
+    batch_add(batch, &request, nullptr, ignore_answer, nullptr);
 }
 
 static bool
@@ -611,51 +660,137 @@ meets_removal_conditions(struct call *call, const struct object *old, const stru
     return meets_negative_conditions(call, old);
 }
 
-/*
- * Make one attempt to remove the object.  Leave a refusal in the call, or the outcome in the
- * result.
- */
+/* Look the object up, and move a refusal from the call to the removal. */
 static void
-try_remove(struct call *call, const struct removal *removal, struct knarr_result *result)
+judge_removal(struct removing *self)
 {
-    struct knarr_write_options options = call->options;
-    struct object old;
+    struct call *call = self->call;
+    const char *version = self->removal->version;
 
-    *result = (struct knarr_result){ .outcome = KNARR_DONE };
-    if (!object_find(call, &call->bucket, removal->key, &old) || !old.exists ||
-        !meets_removal_conditions(call, &old, removal)) {
-        if (!call->refusal.error && call->service->gateway->conf->cluster.name)
-            knarr_sync_wait(call->knarr, 0, NULL, "primary", 0, result); /* absent on every node */
-        object_fini(&old);
+    object_fini(&self->old);
+    knarr_result_clear(&self->result);
+    self->result = (struct knarr_result){ .outcome = KNARR_DONE };
+    self->may_go = version && *version && strcmp(version, "null") != 0
+        ? refuse(&call->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.")
+        : object_find(call, &call->bucket, self->removal->key, &self->old) && self->old.exists &&
+            meets_removal_conditions(call, &self->old, self->removal);
+    if (!call->refusal.error && !self->may_go && call->service->gateway->conf->cluster.name)
+        knarr_sync_wait(call->knarr, 0, NULL, "primary", 0,
+            &self->result); /* absent on every node */
+    self->is_open = self->may_go;
+    if (!call->refusal.error)
         return;
-    }
-    if (old.is_directory) {
-        knarr_remove_empty(call->knarr, old.uri, &options, result);
-        if (result_is(result, CAUSE_DIRECTORY_NOT_EMPTY))
-            result->outcome = KNARR_DONE; /* the objects below stay, as in S3 */
+    self->refusal = call->refusal;
+    call->refusal = (struct refusal){};
+}
+
+static void
+on_removed(void *context, struct batch_answer *answer)
+{
+    struct removing *self = context;
+
+    batch_repeat_if_busy(self->call->knarr, self->call->options.wait, answer);
+    self->result = answer->result;
+    if (self->old.is_directory && result_is(&self->result, CAUSE_DIRECTORY_NOT_EMPTY))
+        self->result.outcome = KNARR_DONE; /* the objects below stay, as in S3 */
+    self->is_open = has_lost_race(&self->result);
+    if (self->result.seq > 0 && !self->call->bucket.is_mapped)
+        self->emptied = view_dup(view_of(answer->uri));
+}
+
+static void
+remove_visible(struct batch *batch, struct removing *self)
+{
+    struct knarr_write_options options = self->call->options;
+    struct message request;
+
+    if (self->old.is_directory) {
+        request = remove_empty_message(self->old.uri, &options);
     } else {
-        remove_hidden(call, removal, &old);
-        options.version = old.version;
-        session_remove_stored_by(call->knarr, old.uri, removal->stored_position, &options, result);
+        options.version = self->old.version;
+        request = remove_message(self->old.uri, false, &options);
+        request.delete.stored_by = self->removal->stored_position;
     }
-    if (result->seq > 0 && !call->bucket.is_mapped)
-        remove_parents(call, old.uri);
-    object_fini(&old);
+    if (self->call->bucket.is_mapped) /* "dir/" goes only after the keys below */
+        batch_settle(batch, self->old.uri);
+    batch_add(batch, &request, nullptr, on_removed, self);
+}
+
+/* Remove the objects that are judged, and judge again those that another client has just changed. */
+static void
+remove_judged(struct call *call, struct removing *all, size_t count)
+{
+    struct batch *batch = batch_new(call->knarr, call->options.wait);
+
+    for (int attempt = 1; attempt <= ATTEMPTS; attempt++) {
+        for (struct removing *self = all; self < all + count; self++) {
+            if (self->is_open && attempt > 1)
+                judge_removal(self);
+            if (self->is_open)
+                remove_hidden(batch, self);
+        }
+        batch_run(batch);
+        for (struct removing *self = all; self < all + count; self++)
+            if (self->is_open)
+                remove_visible(batch, self);
+        batch_run(batch);
+    }
+    remove_parents(call, batch, all, count);
+    batch_free(&batch);
+}
+
+/*
+ * Lock and judge the first keys, and return how many.  Only the first one waits for its lock, so two
+ * calls cannot wait for each other.  After a failure of the server, the caller may want to stop.
+ */
+static size_t
+take_keys(struct call *call, const struct removal *removals, struct removing *all, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        char *name = lock_name(call, view_of(removals[i].key));
+
+        all[i] = (struct removing){ .call = call, .removal = &removals[i] };
+        if (i == 0)
+            key_lock(call->service, &all[i].held, name);
+        else if (!key_try_lock(call->service, &all[i].held, name))
+            return i;
+        judge_removal(&all[i]);
+        if (all[i].refusal.error == S3_UNAVAILABLE)
+            return i + 1;
+    }
+    return count;
+}
+
+size_t
+objects_remove(struct call *call, const struct removal *removals, size_t listed,
+    removal_ended *ended, void *context)
+{
+    const size_t wanted = MIN(listed, BATCH_REQUESTS);
+    AUTO_FREE struct removing *all = memory_new(wanted * sizeof *all);
+    const size_t count = take_keys(call, removals, all, wanted);
+
+    remove_judged(call, all, count);
+    for (struct removing *self = all; self < all + count; self++) {
+        key_unlock(call->service, &self->held);
+        object_fini(&self->old);
+        bytes_free(&call->refusal.details);
+        call->refusal = self->refusal;
+        ended(context, self->removal, call_changed(call, &self->result) && !call->refusal.error);
+    }
+    return count;
+}
+
+static void
+note_done(void *into, const struct removal *, bool is_done)
+{
+    *(bool *) into = is_done;
 }
 
 bool
 object_remove(struct call *call, const struct removal *removal)
 {
-    struct knarr_result result;
-    struct key_lock held;
+    bool is_done = false;
 
-    lock(call, &held, view_of(removal->key));
-    for (int attempt = 1;; attempt++) {
-        try_remove(call, removal, &result);
-        if (attempt == ATTEMPTS || !has_lost_race(&result))
-            break;
-        knarr_result_clear(&result);
-    }
-    key_unlock(call->service, &held);
-    return call_changed(call, &result) && !call->refusal.error;
+    objects_remove(call, removal, 1, note_done, &is_done);
+    return is_done;
 }

@@ -105,10 +105,20 @@ bool object_set_attribute(struct call *, const char *name, struct view value);
 struct removal {
     const char *key;
     const char *etag, *size, *time; /* conditions as the client wrote them, or NULL */
+    const char *version;            /* that the client has named, or NULL */
     uint64_t stored_position; /* of an expiry: the one that the object must still have; else 0 */
 };
 
 /* Remove an object, if the conditions hold.  A missing object is no failure. */
 bool object_remove(struct call *, const struct removal *);
+
+/* Gets the outcome of one removal in the call, as after object_remove(). */
+typedef void removal_ended(void *context, const struct removal *, bool is_done);
+/*
+ * Remove the first objects of a list, which share their waits, and return how many: at least one.  They
+ * end in the order of the list.
+ */
+size_t objects_remove(struct call *, const struct removal *, size_t count, removal_ended *,
+    void *context);
 
 #endif

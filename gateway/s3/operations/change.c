@@ -2,25 +2,17 @@
  * change - PutObject, PostObject, DeleteObject and DeleteObjects.
  */
 
+#include "base/cleanup.h"
 #include "base/names/percent.h"
-#include "base/system/thread.h"
 #include "gateway/http/quick.h"
 #include "gateway/s3/objects/metadata.h"
 #include "gateway/s3/objects/objects.h"
 #include "gateway/s3/operations/operations.h"
 #include "gateway/s3/wire/form.h"
 #include "gateway/server/direct.h"
-#include "gateway/server/sessions.h"
 #include "gateway/wire/text.h"
 
-#include <sys/param.h>
-
-enum {
-    REMOVALS_MAX = 1000,
-    KEYS_PER_REMOVER = 8, /* that are worth another thread */
-    REMOVERS_MAX = 16,    /* of a call */
-    HELPERS_MAX = 48,     /* removers with their own thread and session, in all calls */
-};
+enum { REMOVALS_MAX = 1000 };
 
 /*
  * Answer a quick PutObject.  After a conflict between a file and a directory, leave the call to a
@@ -137,6 +129,7 @@ delete_object(struct call *call)
 enum { KEY, ETAG, SIZE, TIME, VERSION, MEMBERS };
 
 struct removals {
+    struct call *call;
     char *at[REMOVALS_MAX + 1][MEMBERS]; /* the last row takes the objects beyond the limit */
     size_t count;
     bool is_quiet, is_malformed;
@@ -164,22 +157,19 @@ on_element(void *context, const char *path, char *text)
 }
 
 static void
-remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
+on_removed(void *context, const struct removal *removal, bool is_removed)
 {
+    const struct removals *self = context;
+    struct call *call = self->call;
     struct bytes *document = &call->reply.body;
-    const bool is_removed = row[VERSION] && *row[VERSION] && strcmp(row[VERSION], "null") != 0
-        ? refuse(&call->refusal, S3_INVALID_ARGUMENT, "Objects have only the version 'null'.")
-        : object_remove(call,
-              &(struct removal){ row[KEY], row[ETAG], row[SIZE], .time = row[TIME] });
     const char *element = is_removed ? "Deleted" : "Error";
 
     if (call->refusal.error == S3_UNAVAILABLE)
-        call->options.timeout_ms =
-            1; /* or an absent backup would cost the full time for each key */
-    if (is_removed && is_quiet)
+        call->options.timeout_ms = 1; /* or an absent backup would cost each batch the full time */
+    if (is_removed && self->is_quiet)
         return;
     document_open(document, element);
-    document_text(document, "Key", row[KEY]);
+    document_text(document, "Key", removal->key);
     if (!is_removed) {
         document_text(document, "Code", s3_error_code(call->refusal.error));
         document_text(document, "Message", call->refusal.message);
@@ -188,94 +178,24 @@ remove_one(struct call *call, char *const row[MEMBERS], bool is_quiet)
     call->refusal.error = S3_NO_ERROR;
 }
 
-/*
- * A remover removes a stretch of the keys, as a client of its own would.  The journal makes the
- * removals of all removers durable with one sync.
- */
-struct remover {
-    struct call call; /* a copy, with its own session, reply and refusal */
-    const struct removals *removals;
-    size_t first, end;
-    struct thread *thread; /* or NULL */
-};
-
 static void
-remover_run(void *context)
+remove_listed(struct call *call, struct removals *self)
 {
-    struct remover *self = context;
+    AUTO_FREE struct removal *list = memory_new(self->count * sizeof *list);
 
-    for (size_t i = self->first; i < self->end; i++)
-        remove_one(&self->call, self->removals->at[i], self->removals->is_quiet);
-}
+    for (size_t i = 0; i < self->count; i++) {
+        char *const *row = self->at[i];
 
-/* Prepare a remover.  False: the gateway or the server has no capacity for another helper. */
-static bool
-remover_init(struct remover *self, struct call *call, bool is_helper)
-{
-    const struct identity *who = &call->request->identity;
-    struct s3_service *service = call->service;
-    struct knarr_result result = { .outcome = KNARR_DONE };
-
-    self->call = *call;
-    self->call.reply = (struct reply){ .fd = -1 };
-    self->call.refusal = (struct refusal){};
-    if (!is_helper)
-        return true;
-    self->call.knarr = service->helpers++ < HELPERS_MAX
-        ? session_take(service->gateway->sessions, who->account, who->user, &result)
-        : NULL;
-    knarr_result_clear(&result);
-    if (!self->call.knarr)
-        service->helpers--;
-    return self->call.knarr;
-}
-
-static void
-remover_finish(struct remover *self, struct call *call)
-{
-    const struct identity *who = &call->request->identity;
-
-    if (self->thread)
-        thread_join(&self->thread);
-    else
-        remover_run(self);
-    if (self->call.knarr != call->knarr) {
-        session_return(call->service->gateway->sessions, &self->call.knarr, who->account,
-            who->user);
-        call->service->helpers--;
+        list[i] =
+            (struct removal){ row[KEY], row[ETAG], row[SIZE], row[TIME], .version = row[VERSION] };
     }
-    reply_append(&call->reply, &self->call.reply);
-    reply_clear(&self->call.reply);
-    bytes_free(&self->call.refusal.details);
-}
-
-/*
- * Divide the keys among removers.  In a mapped bucket, the order matters: "dir/" goes only after
- * the keys below.
- */
-static void
-remove_in_parallel(struct call *call, const struct removals *removals)
-{
-    const size_t wanted =
-        call->bucket.is_mapped ? 1 : MIN(1 + removals->count / KEYS_PER_REMOVER, REMOVERS_MAX);
-    struct remover *removers = memory_new(wanted * sizeof *removers);
-    size_t count = 0;
-
-    while (count < wanted && remover_init(&removers[count], call, count > 0))
-        count++;
-    for (size_t i = 0; i < count; i++) {
-        removers[i].removals = removals;
-        removers[i].first = removals->count * i / count;
-        removers[i].end = removals->count * (i + 1) / count;
-        removers[i].thread = i > 0 ? thread_start(remover_run, &removers[i]) : NULL;
-    }
-    for (size_t i = 0; i < count; i++)
-        remover_finish(&removers[i], call);
-    free(removers);
+    self->call = call;
+    for (size_t done = 0; done < self->count;)
+        done += objects_remove(call, list + done, self->count - done, on_removed, self);
 }
 
 static bool
-remove_all(struct call *call, const struct removals *removals)
+remove_all(struct call *call, struct removals *removals)
 {
     if (removals->is_malformed || removals->count == 0)
         return refuse(&call->refusal, S3_MALFORMED_XML,
@@ -283,7 +203,7 @@ remove_all(struct call *call, const struct removals *removals)
     if (!bucket_exists(call, &call->bucket))
         return false;
     document_begin(&call->reply.body, "DeleteResult");
-    remove_in_parallel(call, removals);
+    remove_listed(call, removals);
     document_close(&call->reply.body, "DeleteResult");
     return true;
 }

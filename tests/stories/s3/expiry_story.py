@@ -145,7 +145,7 @@ def test_an_object_that_is_stored_again_during_a_sweep_stays(site):
     """Its bytes and its time are the same, as after a restore."""
     bucket = Bucket(site)
     os.mkdir(site.path("files"))
-    for i in range(200):
+    for i in range(1000):
         with open(site.path("files/%03d" % i), "w") as file:
             file.write("text")
     site.knarr("put", "-r", "files", "s3://photos/files")
@@ -155,12 +155,12 @@ def test_an_object_that_is_stored_again_during_a_sweep_stays(site):
     gateways = children(site.servers[-1].pid)
     send(signal.SIGSTOP, gateways)
     try:
-        site.knarr("rm", "s3://photos/files/199")
-        site.knarr("put", "files/199", "s3://photos/files/199")
+        site.knarr("rm", "s3://photos/files/999")
+        site.knarr("put", "files/999", "s3://photos/files/999")
     finally:
         send(signal.SIGCONT, gateways)
     until(lambda: "expired bucket=photos" in site.logged(), "the sweep ends")
-    assert bucket.keys() == ["files/199"]
+    assert bucket.keys() == ["files/999"]
 
 
 def test_rules_end_with_the_directory(site):
