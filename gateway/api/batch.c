@@ -5,8 +5,11 @@
  * only over the version that had this hash, so a concurrent write makes a conflict, too.
  */
 
+#include "client/batch.h"
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/names/base64.h"
+#include "client/change.h"
 #include "gateway/api/api.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
@@ -40,9 +43,10 @@ struct operation {
     const char *expected_sha256; /* or NULL */
     uint64_t version;            /* of the file with that hash */
     enum action action;
+    struct writing *writing;
 };
 
-struct batch {
+struct operations {
     struct operation *at;
     size_t count, bytes;
     bool skips_conflicts;
@@ -155,7 +159,8 @@ is_below(struct request *request, const char *root, const char *uri)
 }
 
 static const char *
-add_operation(struct request *request, struct batch *batch, const char *root, const json_t *json)
+add_operation(struct request *request, struct operations *batch, const char *root,
+    const json_t *json)
 {
     struct operation *operation = &batch->at[batch->count++];
     const char *problem = read_operation(operation, json);
@@ -173,7 +178,7 @@ add_operation(struct request *request, struct batch *batch, const char *root, co
 }
 
 static bool
-read_batch(struct request *request, struct batch *batch, const char *root)
+read_batch(struct request *request, struct operations *batch, const char *root)
 {
     const json_t *list = json_object_get(request->json, "operations");
     size_t i;
@@ -209,7 +214,7 @@ read_batch(struct request *request, struct batch *batch, const char *root)
  * answered.
  */
 static bool
-add_conflict(struct request *request, struct batch *batch, struct operation *operation,
+add_conflict(struct request *request, struct operations *batch, struct operation *operation,
     enum cause cause, const char *what)
 {
     char *message = memory_print("%s: %s", what, operation->uri);
@@ -227,7 +232,7 @@ add_conflict(struct request *request, struct batch *batch, struct operation *ope
 }
 
 static bool
-add_hash_conflict(struct request *request, struct batch *batch, struct operation *operation)
+add_hash_conflict(struct request *request, struct operations *batch, struct operation *operation)
 {
     return add_conflict(request, batch, operation, CAUSE_CONFLICT,
         "The file does not have the expected_sha256");
@@ -238,7 +243,7 @@ add_hash_conflict(struct request *request, struct batch *batch, struct operation
  * the error is answered.
  */
 static bool
-accept_result(struct request *request, struct batch *batch, struct operation *operation,
+accept_result(struct request *request, struct operations *batch, struct operation *operation,
     struct knarr_result *result)
 {
     const bool has_changed = strcmp(result->cause, cause_name(CAUSE_CONFLICT)) == 0 ||
@@ -278,7 +283,7 @@ writes_same(const struct operation *operation)
 }
 
 static bool
-check_expected_hash(struct request *request, struct batch *batch, struct operation *operation)
+check_expected_hash(struct request *request, struct operations *batch, struct operation *operation)
 {
     const struct knarr_read_options options = { .consistency = KNARR_PRIMARY };
     EVP_MD_CTX *hash = sha256_new();
@@ -303,7 +308,7 @@ check_expected_hash(struct request *request, struct batch *batch, struct operati
  * and the error is answered.
  */
 static bool
-check_target(struct request *request, struct batch *batch, struct operation *operation)
+check_target(struct request *request, struct operations *batch, struct operation *operation)
 {
     struct knarr_result result;
     enum presence presence;
@@ -329,18 +334,84 @@ check_target(struct request *request, struct batch *batch, struct operation *ope
 
 /* ---- writing ----------------------------------------------------------------------------- */
 
-static bool
-write_one(struct request *request, struct batch *batch, struct operation *operation)
-{
-    const struct knarr_write_options options = { .how = operation->how,
-        .version = operation->version };
-    struct knarr_result result;
+struct writing {
+    struct request *request;
+    struct operations *all;
+    struct batch *batch;
+    bool has_failed; /* the error is answered */
+};
 
-    if (operation->action != TO_WRITE)
-        return true;
-    tags_write(request, operation->json, operation->uri,
-        (struct view){ operation->bytes, operation->length }, options, &result);
-    return accept_result(request, batch, operation, &result);
+static void
+end_write(struct operation *operation, struct knarr_result *result)
+{
+    struct writing *self = operation->writing;
+
+    if (self->has_failed)
+        knarr_result_clear(result);
+    else
+        self->has_failed = !accept_result(self->request, self->all, operation, result);
+}
+
+static void
+on_written(void *context, struct batch_answer *answer)
+{
+    struct operation *operation = context;
+
+    if (!operation->writing->has_failed)
+        batch_repeat_if_busy(operation->writing->request->knarr, false, answer);
+    end_write(operation, &answer->result);
+}
+
+/* A large file goes alone.  So does an append with tags, which takes two changes. */
+static void
+write_one(struct writing *self, struct operation *operation)
+{
+    AUTO_FREE char *attributes = tags_attributes(self->request, operation->json, operation->uri);
+    const struct view content = { operation->bytes, operation->length };
+    struct knarr_write_options options = { .how = operation->how, .version = operation->version };
+    struct knarr_result result;
+    struct body body;
+
+    operation->writing = self;
+    if (content.length > BATCH_FILE_BYTES || (options.how == KNARR_APPEND && *attributes)) {
+        batch_run(self->batch);
+        if (self->has_failed)
+            return;
+        tags_write(self->request, operation->json, operation->uri, content, options, &result);
+        end_write(operation, &result);
+        return;
+    }
+    options.attributes = attributes;
+    const struct message request = write_message(0, operation->uri, content.length, &options);
+
+    batch_settle(self->batch, operation->uri);
+    body_copy(&body, content);
+    batch_add(self->batch, &request, &body, on_written, operation);
+}
+
+/* Return true for the first and the last write with a condition: the rest waits for their answers. */
+static bool
+decides(const struct operation *operation, const struct operation *next, size_t earlier_writes)
+{
+    return operation->version && (earlier_writes == 0 || !next->version);
+}
+
+static bool
+write_in_order(struct request *request, struct operations *all, struct operation **ordered)
+{
+    struct writing self = { request, all, .batch = batch_new(request->knarr, false) };
+    size_t writes = 0;
+
+    for (size_t i = 0; i < all->count && !self.has_failed; i++) {
+        if (ordered[i]->action == TO_WRITE)
+            write_one(&self, ordered[i]);
+        if (i + 1 < all->count && decides(ordered[i], ordered[i + 1], writes))
+            batch_run(self.batch);
+        writes += ordered[i]->writing != nullptr;
+    }
+    (self.has_failed ? batch_cancel : batch_run)(self.batch);
+    batch_free(&self.batch);
+    return !self.has_failed;
 }
 
 /*
@@ -361,7 +432,7 @@ by_write_order(const void *first, const void *second)
 }
 
 static bool
-write_all(struct request *request, struct batch *batch)
+write_all(struct request *request, struct operations *batch)
 {
     struct operation *ordered[OPERATIONS_MAX];
 
@@ -371,14 +442,11 @@ write_all(struct request *request, struct batch *batch)
             return false;
     }
     qsort(ordered, batch->count, sizeof(struct operation *), by_write_order);
-    for (size_t i = 0; i < batch->count; i++)
-        if (!write_one(request, batch, ordered[i]))
-            return false;
-    return true;
+    return write_in_order(request, batch, ordered);
 }
 
 static json_t *
-uris_of(const struct batch *batch, enum action action, bool existed)
+uris_of(const struct operations *batch, enum action action, bool existed)
 {
     json_t *uris = json_array();
 
@@ -389,7 +457,7 @@ uris_of(const struct batch *batch, enum action action, bool existed)
 }
 
 static void
-answer_batch(struct request *request, const struct batch *batch, const char *root)
+answer_batch(struct request *request, const struct operations *batch, const char *root)
 {
     json_t *result = json_pack("{s:o, s:o, s:o, s:o, s:s, s:s, s:o}", "root_uri", text_json(root),
         "created", uris_of(batch, TO_WRITE, false), "updated", uris_of(batch, TO_WRITE, true),
@@ -402,7 +470,7 @@ answer_batch(struct request *request, const struct batch *batch, const char *roo
 }
 
 static void
-batch_fini(struct batch *batch)
+batch_fini(struct operations *batch)
 {
     for (size_t i = 0; i < batch->count; i++) {
         free(batch->at[i].decoded);
@@ -413,7 +481,7 @@ batch_fini(struct batch *batch)
 }
 
 static bool
-read_parameters(struct request *request, struct batch *batch, const char **root,
+read_parameters(struct request *request, struct operations *batch, const char **root,
     struct wait_options *wait)
 {
     return request_has_only(request, BATCH_MEMBERS) && request_text(request, "root_uri", root) &&
@@ -424,7 +492,7 @@ read_parameters(struct request *request, struct batch *batch, const char **root,
 void
 content_batch_write(struct request *request)
 {
-    struct batch batch = { .conflicts = json_array() };
+    struct operations batch = { .conflicts = json_array() };
     struct wait_options wait;
     const char *root;
 

@@ -5,6 +5,7 @@
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/mtime.h"
+#include "client/change.h"
 #include "gateway/api/api.h"
 #include "gateway/api/entries.h"
 #include "gateway/api/system.h"
@@ -352,7 +353,8 @@ struct transfer {
     bool moves;
     unsigned depth; /* of the merge */
     uint64_t files;
-    bool has_failed; /* the error is answered */
+    bool has_failed;  /* the error is answered */
+    struct bulk bulk; /* the entries of a merge */
 };
 
 static bool
@@ -378,6 +380,23 @@ accept_result(struct transfer *self, struct knarr_result *result, const char *ur
 static knarr_found merge_entry;
 
 static bool
+merge_entries(struct transfer *self)
+{
+    struct knarr_result result;
+
+    bulk_init(&self->bulk, self->request);
+    access_list(self->request, self->request->knarr, self->from, 1, true, merge_entry, self,
+        &result);
+    bulk_run(&self->bulk);
+    if (!bulk_note(&self->bulk, self->from, &result) && !self->has_failed)
+        accept_result(self, &self->bulk.result, self->bulk.failed_uri);
+    bulk_end(&self->bulk, &result);
+    knarr_result_clear(&result);
+    self->files += self->bulk.copied_files;
+    return !self->has_failed;
+}
+
+static bool
 transfer_run(struct transfer *self, bool is_directory)
 {
     struct knarr *knarr = self->request->knarr;
@@ -398,9 +417,11 @@ transfer_run(struct transfer *self, bool is_directory)
     self->files = copy.files;
     if (target != IS_DIRECTORY || (self->moves && !is_cause(&result, CAUSE_ALREADY_EXISTS)))
         return accept_result(self, &result, self->from);
-    access_list(self->request, knarr, self->from, 1, true, merge_entry, self, &result);
-    if (result.outcome == KNARR_DONE && !self->has_failed && self->moves)
-        knarr_remove_empty(knarr, self->from, NULL, &result);
+    if (self->moves)
+        knarr_result_clear(&result);
+    if (!merge_entries(self) || !self->moves)
+        return !self->has_failed;
+    knarr_remove_empty(knarr, self->from, NULL, &result);
     return accept_result(self, &result, self->from);
 }
 
@@ -411,6 +432,30 @@ transfer_fini(struct transfer *self)
     free(self->to);
 }
 
+/* Add an entry of a merge to the batch, if a single change can transfer it. */
+static bool
+transfer_later(const struct transfer *self, struct bulk *bulk, const struct knarr_entry *entry)
+{
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    const enum presence target = presence_of(self->request->knarr, self->to, &result);
+    const bool fits = target == IS_ABSENT || (target == IS_FILE && !entry->is_directory);
+
+    knarr_result_clear(&result);
+    if (!fits || self->depth > MERGE_DEPTH_MAX || (entry->is_directory && !self->moves))
+        return false;
+    if (self->moves) {
+        const struct message request =
+            move_message(self->from, self->to, &(struct knarr_write_options){});
+
+        bulk_add(bulk, &request, nullptr);
+    } else {
+        copy_in_bulk(bulk, self->from, self->to,
+            &(struct knarr_write_options){ .how = target == IS_FILE ? KNARR_REPLACE : KNARR_CREATE,
+                .mode = entry->mode });
+    }
+    return true;
+}
+
 static bool
 merge_entry(void *context, const struct knarr_entry *entry)
 {
@@ -419,10 +464,11 @@ merge_entry(void *context, const struct knarr_entry *entry)
         writable_uri(above->to, strrchr(entry->uri, '/')), above->moves,
         .depth = above->depth + 1 };
 
-    above->has_failed = !transfer_run(&self, entry->is_directory);
+    if (!transfer_later(&self, &above->bulk, entry) && bulk_run(&above->bulk))
+        above->has_failed = !transfer_run(&self, entry->is_directory);
     above->files += self.files;
     transfer_fini(&self);
-    return !above->has_failed;
+    return !above->has_failed && !above->bulk.failed_uri;
 }
 
 static bool

@@ -97,9 +97,8 @@ attributes_of(const json_t *tags)
     return text;
 }
 
-void
-tags_write(struct request *request, const json_t *object, const char *uri, struct view content,
-    struct knarr_write_options options, struct knarr_result *result)
+char *
+tags_attributes(struct request *request, const json_t *object, const char *uri)
 {
     json_t *given = json_object_get(object, "tags");
     json_t *tags = json_array_size(given) == 0 || has_mode(object, "append") ? tags_of(request, uri)
@@ -108,16 +107,25 @@ tags_write(struct request *request, const json_t *object, const char *uri, struc
 
     json_array_extend(tags, given);
     attributes = attributes_of(has_mode(object, "clear") ? NULL : tags);
-    /* An append takes no attributes.  Too many tags must fail before the append. */
-    if (options.how != KNARR_APPEND || strlen(attributes.at) > KNARR_ATTRIBUTES_BYTES)
-        options.attributes = attributes.at;
-    knarr_write(request->knarr, uri, content.at, content.length, &options, result);
-    if (result->seq > 0 && !options.attributes && *attributes.at) {
-        knarr_result_clear(result);
-        knarr_set_attributes(request->knarr, uri, attributes.at, NULL, result);
-    }
-    bytes_free(&attributes);
     json_decref(tags);
+    return attributes.at;
+}
+
+void
+tags_write(struct request *request, const json_t *object, const char *uri, struct view content,
+    struct knarr_write_options options, struct knarr_result *result)
+{
+    char *attributes = tags_attributes(request, object, uri);
+
+    /* An append takes no attributes.  Too many tags must fail before the append. */
+    if (options.how != KNARR_APPEND || strlen(attributes) > KNARR_ATTRIBUTES_BYTES)
+        options.attributes = attributes;
+    knarr_write(request->knarr, uri, content.at, content.length, &options, result);
+    if (result->seq > 0 && !options.attributes && *attributes) {
+        knarr_result_clear(result);
+        knarr_set_attributes(request->knarr, uri, attributes, NULL, result);
+    }
+    free(attributes);
 }
 
 static const char *

@@ -10,6 +10,8 @@
 
 /* Check `tags` and `tag_mode` in an object of the body.  False: the error is answered. */
 bool tags_are_valid(struct request *, const json_t *object);
+/* Return the attributes that tags_write() gives the file, on the heap. */
+char *tags_attributes(struct request *, const json_t *object, const char *uri);
 /* Like knarr_write().  The file keeps its tags, unless these two members say otherwise. */
 void tags_write(struct request *, const json_t *object, const char *uri, struct view content,
     struct knarr_write_options, struct knarr_result *);

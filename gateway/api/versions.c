@@ -10,11 +10,14 @@
 #include "base/memory.h"
 #include "base/names/shell.h"
 #include "client/backups/rollback.h"
+#include "client/batch.h"
+#include "client/change.h"
 #include "client/folder.h"
 #include "gateway/api/api.h"
 #include "gateway/core/context.h"
 #include "gateway/http/stream.h"
 #include "gateway/request/answer.h"
+#include "gateway/server/presence.h"
 #include "gateway/server/sessions.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
@@ -32,6 +35,7 @@ struct past {
     struct knarr_result result;
     json_t *list, *problems;
     struct rollback rollback;
+    struct batch *batch;         /* for the small files of a directory */
     uint64_t restored;           /* files of a directory */
     struct knarr_result failure; /* of one of them */
     bool has_versions;           /* a backup that keeps some has answered, or a promoted primary */
@@ -304,7 +308,63 @@ fs_version(struct request *request)
 
 /* ---- restore ----------------------------------------------------------------------------- */
 
-/* Bring a path of a directory back, unless it exists. The first failure stays in `failure`. */
+/* The first failure stays in `failure`. */
+static void
+note_restored(struct past *self, struct knarr_result *take_result, bool is_new_file)
+{
+    self->restored += is_new_file && take_result->outcome == KNARR_DONE;
+    if (take_result->outcome != KNARR_DONE && self->failure.outcome == KNARR_DONE)
+        self->failure = *take_result;
+    else
+        knarr_result_clear(take_result);
+}
+
+static void
+on_restored(void *context, struct batch_answer *answer)
+{
+    struct past *self = context;
+
+    batch_repeat_if_busy(self->rollback.writer, false, answer);
+    note_restored(self, &answer->result, true);
+}
+
+static bool
+add_content(void *content, const void *bytes, size_t length, uint64_t)
+{
+    bytes_add(content, (struct view){ bytes, length });
+    return true;
+}
+
+/* Add a small missing file to the batch. False: it must go alone, which also explains any error. */
+static bool
+restore_later(struct past *self, const struct earlier_entry *found)
+{
+    const struct knarr_entry *file = &found->entry;
+    const struct message request = write_message(0, file->uri, file->size,
+        &(struct knarr_write_options){ .how = KNARR_CREATE,
+            .attributes = file->attributes,
+            .mode = file->mode,
+            .mtime_ns = file->mtime_ns > 0 ? file->mtime_ns : 1 });
+    struct knarr_result result = { .outcome = KNARR_DONE };
+    struct bytes content = {};
+    struct body body;
+    const bool is_read = file->size <= BATCH_FILE_BYTES &&
+        presence_of(self->rollback.writer, file->uri, &result) == IS_ABSENT &&
+        (file->size == 0 ||
+            earlier_get(self->rollback.reader, found, self->rollback.time.backup, EARLIER_STREAM, 0,
+                file->size, add_content, &content, &result) == KNARR_DONE) &&
+        content.length == file->size;
+
+    knarr_result_clear(&result);
+    if (is_read) {
+        body_take(&body, &content);
+        batch_add(self->batch, &request, &body, on_restored, self);
+    }
+    bytes_free(&content);
+    return is_read;
+}
+
+/* Bring a path of a directory back, unless it exists. */
 static bool
 restore_missing(void *context, const struct earlier_entry *found)
 {
@@ -313,14 +373,14 @@ restore_missing(void *context, const struct earlier_entry *found)
 
     if (!found->exists || !*found->entry.uri || !access_shows(self->request, found->entry.uri))
         return true;
-    if (found->entry.is_directory)
+    if (found->entry.is_directory) {
         rollback_directory(&self->rollback, found, &result);
-    else if (rollback_file(&self->rollback, found, &result) == ROLLBACK_CREATE)
-        self->restored += result.outcome == KNARR_DONE;
-    if (result.outcome != KNARR_DONE && self->failure.outcome == KNARR_DONE)
-        self->failure = result;
-    else
-        knarr_result_clear(&result);
+        note_restored(self, &result, false);
+    } else if (!restore_later(self, found)) {
+        const enum rollback_action action = rollback_file(&self->rollback, found, &result);
+
+        note_restored(self, &result, action == ROLLBACK_CREATE);
+    }
     return true;
 }
 
@@ -333,8 +393,11 @@ restore_directory(struct past *self, const struct earlier_entry *directory)
     struct knarr_result listed, ignored;
 
     self->rollback.overwrites = false;
+    self->batch = batch_new(self->rollback.writer, false);
     restore_missing(self, directory);
     earlier_list(self->rollback.reader, &tree, &listed);
+    batch_run(self->batch);
+    batch_free(&self->batch);
     rollback_finish(&self->rollback, &ignored);
     answer_outcome(self->request, listed.outcome == KNARR_DONE ? &self->failure : &listed,
         self->uri,

@@ -1,6 +1,9 @@
 #include "gateway/files/copy.h"
 
+#include "base/cleanup.h"
 #include "base/memory.h"
+#include "client/change.h"
+#include "client/described.h"
 #include "client/put.h"
 #include "gateway/core/context.h"
 #include "gateway/files/staging.h"
@@ -10,20 +13,15 @@
 #include "gateway/users/access.h"
 #include "gateway/wire/text.h"
 
-#include <stdio.h>
-
 struct tree_copy {
     struct request *request;
     struct copy *copy;
     char *from, *to;
-    struct knarr *source; /* a second session, because reads and writes overlap */
-    const char *into;     /* the URI of the growing copy */
+    const char *into; /* the URI of the growing copy */
+    struct bulk bulk; /* that fills it */
     struct knarr_result *result;
     bool is_directory;
     uint32_t mode;
-    uint64_t size;
-    uint64_t version; /* of the file being copied */
-    char attributes[KNARR_ATTRIBUTES_BYTES + 1];
 };
 
 static struct knarr_write_options
@@ -38,37 +36,86 @@ options_of(const struct copy *copy, enum knarr_write_mode how, uint32_t mode)
     return options;
 }
 
-static bool
-on_attributes(void *context, const struct knarr_entry *entry)
-{
-    struct tree_copy *self = context;
+/* ---- a file -------------------------------------------------------------------------------- */
 
-    snprintf(self->attributes, sizeof self->attributes, "%s", entry->attributes);
-    self->version = entry->version;
-    return true;
+/* Read and write the content.  The two overlap, so the reads need a second session. */
+static void
+stream_file(struct request *request, const struct knarr_entry *source, const char *to,
+    const struct knarr_write_options *options, struct knarr_result *result)
+{
+    struct sessions *sessions = request->gateway->sessions;
+    const struct identity *who = &request->identity;
+    struct reader reader = { .knarr = session_take_for(sessions, who, result),
+        .uri = source->uri,
+        .length = source->size,
+        .size = source->size,
+        .version = *source->attributes ? source->version : 0 };
+
+    if (!reader.knarr)
+        return;
+    knarr_put(request->knarr, to, source->size, reader_more, &reader, options, result);
+    if (reader.result.outcome != KNARR_DONE) { /* the cause of the aborted write */
+        knarr_result_clear(result);
+        *result = reader.result;
+    }
+    session_return(sessions, &reader.knarr, who->account, who->user);
 }
 
-static enum knarr_outcome
-copy_file(struct tree_copy *self, const char *from, const char *to, uint64_t size,
-    const struct knarr_write_options *options)
+static bool
+copy_file(struct request *request, const char *from, const char *to,
+    struct knarr_write_options options, struct knarr_result *result)
 {
-    struct reader reader = { .knarr = self->source, .uri = from, .length = size, .size = size };
-    struct knarr_write_options described = *options;
+    struct described source = { .attributes = "" };
 
-    if (knarr_describe(self->source, from, on_attributes, self, self->result) != KNARR_DONE)
-        return self->result->outcome;
-    described.attributes = self->attributes;
-    reader.version = *self->attributes ? self->version : 0;
-    if (!put_copy(self->request->knarr, to,
-            &(struct knarr_entry){ .uri = from, .size = size, .version = self->version },
-            &described, self->result))
-        knarr_put(self->request->knarr, to, size, reader_more, &reader, &described, self->result);
-    if (reader.result.outcome != KNARR_DONE) { /* the cause of the aborted write */
-        knarr_result_clear(self->result);
-        *self->result = reader.result;
+    if (knarr_describe(request->knarr, from, described_take, &source, result) != KNARR_DONE)
+        return false;
+    source.entry.uri = from;
+    source.entry.attributes = options.attributes = source.attributes;
+    if (!put_copy(request->knarr, to, &source.entry, &options, result))
+        stream_file(request, &source.entry, to, &options, result);
+    return result->outcome == KNARR_DONE;
+}
+
+/* A copy in a batch. */
+struct file_copy {
+    struct bulk *bulk;
+    char *from;
+    struct knarr_write_options options;
+};
+
+static void
+on_copied(void *context, struct batch_answer *answer)
+{
+    AUTO_FREE struct file_copy *self = context;
+    struct knarr_result *result = &answer->result;
+
+    if (result->outcome != KNARR_DONE && result->seq == 0 && !self->bulk->failed_uri) {
+        knarr_result_clear(result);
+        copy_file(self->bulk->request, self->from, answer->uri, self->options, result);
     }
-    self->copy->files += self->result->outcome == KNARR_DONE;
-    return self->result->outcome;
+    self->bulk->copied_files += bulk_note(self->bulk, self->from, result);
+    free(self->from);
+}
+
+bool
+copy_in_bulk(struct bulk *bulk, const char *from, const char *to,
+    const struct knarr_write_options *given)
+{
+    struct file_copy *self = memory_new(sizeof *self);
+    struct knarr_write_options options = *given;
+    struct described source = { .attributes = "" };
+    struct knarr_result result;
+
+    *self = (struct file_copy){ bulk, view_dup(view_of(from)), options };
+    knarr_describe(bulk->request->knarr, from, described_take, &source, &result);
+    knarr_result_clear(&result);
+    source.entry.uri = from;
+    options.attributes = source.attributes;
+    if (!batch_add_copy(bulk->batch, &source.entry, to, &options, on_copied, self)) {
+        bulk_run(bulk); /* its directory may still be in the batch */
+        on_copied(self, &(struct batch_answer){ .uri = to, .result.outcome = KNARR_RETRY });
+    }
+    return !bulk->failed_uri;
 }
 
 /* ---- a directory --------------------------------------------------------------------------- */
@@ -110,15 +157,13 @@ copy_entry(void *context, const struct knarr_entry *entry)
     const struct knarr_write_options options = { .acks = KNARR_ACKS_NONE, .mode = entry->mode };
     /* Begins with a slash. For viking:// and s3://, that slash is the end of the source's URI. */
     const char *below = entry->uri + strlen(self->from) - text_ends_with_slash(self->from);
-    char *to = writable_uri(self->into, below);
+    AUTO_FREE char *to = writable_uri(self->into, below);
 
-    knarr_result_clear(self->result);
-    if (entry->is_directory)
-        knarr_mkdir(self->request->knarr, to, &options, self->result);
-    else
-        copy_file(self, entry->uri, to, entry->size, &options);
-    free(to);
-    return self->result->outcome == KNARR_DONE;
+    if (!entry->is_directory)
+        return copy_in_bulk(&self->bulk, entry->uri, to, &options);
+    const struct message request = mkdir_message(to, &options);
+
+    return bulk_add(&self->bulk, &request, nullptr);
 }
 
 static void
@@ -128,15 +173,19 @@ fill_staged(struct tree_copy *self, bool is_directory)
     struct knarr_result listed;
 
     if (!is_directory) {
-        copy_file(self, self->from, self->into, self->size, &options);
+        self->copy->files = copy_file(self->request, self->from, self->into, options, self->result);
         return;
     }
     if (knarr_mkdir(self->request->knarr, self->into, &options, self->result) != KNARR_DONE ||
         self->copy->is_shallow)
         return;
-    access_list(self->request, self->source, self->from, 0, true, copy_entry, self, &listed);
-    if (self->result->outcome == KNARR_DONE && listed.outcome != KNARR_DONE)
-        *self->result = listed;
+    knarr_result_clear(self->result);
+    bulk_init(&self->bulk, self->request);
+    access_list(self->request, self->request->knarr, self->from, 0, true, copy_entry, self,
+        &listed);
+    bulk_note(&self->bulk, self->from, &listed);
+    bulk_end(&self->bulk, self->result);
+    self->copy->files = self->bulk.copied_files;
 }
 
 /* Copy to a name beside the target, then rename the copy. */
@@ -167,7 +216,6 @@ on_source(void *context, const struct knarr_entry *entry)
 
     self->is_directory = entry->is_directory;
     self->mode = entry->mode;
-    self->size = entry->size;
     return true;
 }
 
@@ -180,7 +228,7 @@ replaces_directory(struct tree_copy *self)
 {
     struct knarr_result result;
     const enum presence presence =
-        self->copy->replaces ? presence_of(self->source, self->to, &result) : IS_ABSENT;
+        self->copy->replaces ? presence_of(self->request->knarr, self->to, &result) : IS_ABSENT;
 
     if (presence == IS_UNKNOWN)
         knarr_result_clear(&result);
@@ -193,31 +241,26 @@ copy_all(struct tree_copy *self)
     const struct copy *copy = self->copy;
     struct knarr_write_options options;
 
-    if (knarr_stat(self->source, self->from, on_source, self, self->result) != KNARR_DONE)
+    if (knarr_stat(self->request->knarr, self->from, on_source, self, self->result) != KNARR_DONE)
         return self->result->outcome;
     if (self->is_directory || replaces_directory(self)) {
         knarr_result_clear(self->result);
         return copy_staged(self, self->is_directory);
     }
     options = options_of(copy, copy->replaces ? KNARR_REPLACE : KNARR_CREATE, self->mode);
-    return copy_file(self, self->from, self->to, self->size, &options);
+    self->copy->files = copy_file(self->request, self->from, self->to, options, self->result);
+    return self->result->outcome;
 }
 
 enum knarr_outcome
 copy_tree(struct request *request, struct copy *copy, struct knarr_result *result)
 {
     struct tree_copy self = { .request = request, .copy = copy, .result = result };
-    struct sessions *sessions = request->gateway->sessions;
-    const struct identity *who = &request->identity;
 
-    self.source = session_take_for(sessions, who, result);
-    if (!self.source)
-        return result->outcome;
     self.from = request_canonical(request, copy->from);
     self.to = copy_writable(request, copy->to);
     copy_all(&self);
     free(self.from);
     free(self.to);
-    session_return(sessions, &self.source, who->account, who->user);
     return result->outcome;
 }

@@ -10,7 +10,7 @@
  * partial target, not even a crash of this process.
  */
 
-#include "gateway/request/request.h"
+#include "gateway/files/bulk.h"
 
 struct copy {
     const char *from, *to;
@@ -21,6 +21,9 @@ struct copy {
 };
 
 enum knarr_outcome copy_tree(struct request *, struct copy *, struct knarr_result *);
+/* Copy a file as one of many, with its attributes.  False: one of them has failed. */
+bool copy_in_bulk(struct bulk *, const char *from, const char *to,
+    const struct knarr_write_options *);
 
 /* Return true if two canonical URIs are equal, or if either URI is below the other URI. */
 bool copy_overlaps(const char *from, const char *to);

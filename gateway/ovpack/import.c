@@ -3,10 +3,11 @@
  *
  * Both routes check the whole package before the first write.  An import creates a new tree beside
  * the target, and renames the tree when it is complete (gateway/files/staging.h).  A restore adds
- * the files to existing directories, one by one, because a scope cannot be replaced.
+ * the files to existing directories, because a scope cannot be replaced.
  */
 
 #include "gateway/core/context.h"
+#include "gateway/files/bulk.h"
 #include "gateway/files/staging.h"
 #include "gateway/ovpack/package.h"
 #include "gateway/ovpack/temp_files.h"
@@ -16,10 +17,12 @@
 #include "gateway/wire/multipart.h"
 #include "gateway/wire/text.h"
 
+#include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/memory.h"
 #include "base/names/uri.h"
+#include "client/change.h"
 #include "gateway/ovpack/ovpack.h"
 
 #include <fcntl.h>
@@ -157,9 +160,8 @@ put_file(struct import *self, size_t i, const char *uri, const struct knarr_writ
     return self->result.outcome;
 }
 
-/* Create an entry at a free name. */
-static enum knarr_outcome
-make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
+static struct knarr_write_options
+options_of(const struct import *self, size_t i, const char *uri, uint64_t acks)
 {
     const struct ovpack_entry *entry = &self->package.manifest.entries[i];
     struct knarr_write_options options = { .mode = entry->mode,
@@ -167,30 +169,84 @@ make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
         .mtime_ns = entry->mtime_ns };
     struct report report;
 
-    if (entry->is_directory)
-        return knarr_mkdir(self->request->knarr, uri, &options, &self->result);
-    if (options.mtime_ns == 0 && request_may_create(self->request, uri, URI_FILE, &report) != DONE)
+    if (!entry->is_directory && options.mtime_ns == 0 &&
+        request_may_create(self->request, uri, URI_FILE, &report) != DONE)
         options.mtime_ns = clock_wall_ns(); /* only a file with a time is put back */
-    return put_file(self, i, uri, &options);
+    return options;
 }
 
-/* Create all entries below `root`.  The root is the first entry. */
+/* Create an entry at a free name. */
+static enum knarr_outcome
+make_entry(struct import *self, size_t i, const char *uri, uint64_t acks)
+{
+    const struct knarr_write_options options = options_of(self, i, uri, acks);
+
+    return self->package.manifest.entries[i].is_directory
+        ? knarr_mkdir(self->request->knarr, uri, &options, &self->result)
+        : put_file(self, i, uri, &options);
+}
+
+/* Unpack a file for a batch.  False: it is too large, or cannot be read. */
+static bool
+unpack_small(const struct import *self, size_t i, struct body *body)
+{
+    const uint64_t size = self->package.manifest.entries[i].size;
+    struct package_file file;
+    size_t length = 0;
+    ssize_t got = 1;
+
+    if (size > BATCH_FILE_BYTES ||
+        package_file_open(&self->package, i, &file, &(struct report){}) != DONE)
+        return false;
+    char *bytes = memory_resize(nullptr, (size_t) size + 1);
+
+    while (length < size && got > 0) {
+        got = package_file_more(&file, bytes + length, (size_t) size - length);
+        length += got > 0 ? (size_t) got : 0;
+    }
+    package_file_close(&file);
+    body_wrap(body, bytes, length);
+    if (length < size)
+        body_clear(body);
+    return length == size;
+}
+
+/* Like make_entry(), for one of many.  False: one of them has failed. */
+static bool
+add_entry(struct import *self, struct bulk *bulk, size_t i, const char *uri, uint64_t acks)
+{
+    const struct ovpack_entry *entry = &self->package.manifest.entries[i];
+    const struct knarr_write_options options = options_of(self, i, uri, acks);
+    const struct message request = entry->is_directory
+        ? mkdir_message(uri, &options)
+        : write_message(0, uri, entry->size, &options);
+    struct body body;
+
+    if (entry->is_directory)
+        return bulk_add(bulk, &request, nullptr);
+    if (unpack_small(self, i, &body))
+        return bulk_add(bulk, &request, &body);
+    if (!bulk_run(bulk))
+        return false;
+    put_file(self, i, uri, &options);
+    return bulk_note(bulk, uri, &self->result);
+}
+
+/* Create all entries below `root`.  The manifest has each directory before its entries. */
 static enum knarr_outcome
 make_tree(struct import *self, const char *root)
 {
     const struct ovpack_manifest *manifest = &self->package.manifest;
+    struct bulk bulk;
 
+    bulk_init(&bulk, self->request);
     for (size_t i = 0; i < manifest->count; i++) {
-        const char *path = manifest->entries[i].path;
-        char *uri = uri_below(root, path);
-        const enum knarr_outcome outcome = make_entry(self, i, uri, KNARR_ACKS_NONE);
+        AUTO_FREE char *uri = uri_below(root, manifest->entries[i].path);
 
-        free(uri);
-        if (outcome != KNARR_DONE)
-            return outcome;
-        knarr_result_clear(&self->result);
+        if (!add_entry(self, &bulk, i, uri, KNARR_ACKS_NONE))
+            break;
     }
-    return KNARR_DONE;
+    return bulk_end(&bulk, &self->result);
 }
 
 static enum knarr_outcome
@@ -225,38 +281,39 @@ replace_other_kind(struct import *self, size_t i, const char *uri)
     return self->result.outcome;
 }
 
-static enum knarr_outcome
-merge_entry(struct import *self, size_t i, const char *uri)
+static bool
+merge_entry(struct import *self, struct bulk *bulk, size_t i, const char *uri)
 {
     const bool is_directory = self->package.manifest.entries[i].is_directory;
     const enum presence presence = presence_of(self->request->knarr, uri, &self->result);
 
     if (presence == IS_UNKNOWN)
-        return self->result.outcome;
+        return bulk_note(bulk, uri, &self->result);
     if (is_directory && presence == IS_DIRECTORY)
-        return KNARR_DONE;
-    if (presence == (is_directory ? IS_FILE : IS_DIRECTORY))
-        return replace_other_kind(self, i, uri);
-    return make_entry(self, i, uri, KNARR_ACKS_CONFIGURED);
+        return true;
+    if (presence != (is_directory ? IS_FILE : IS_DIRECTORY))
+        return add_entry(self, bulk, i, uri, KNARR_ACKS_CONFIGURED);
+    if (!bulk_run(bulk))
+        return false;
+    replace_other_kind(self, i, uri);
+    return bulk_note(bulk, uri, &self->result);
 }
 
 static enum knarr_outcome
 merge_tree(struct import *self)
 {
     const struct ovpack_manifest *manifest = &self->package.manifest;
+    struct bulk bulk;
 
+    bulk_init(&bulk, self->request);
     for (size_t i = 0; i < manifest->count; i++) {
-        char *uri = uri_below(self->target, manifest->entries[i].path);
-        /* The root and the scopes exist. */
-        const enum knarr_outcome outcome =
-            !*manifest->entries[i].path || is_scope(uri) ? KNARR_DONE : merge_entry(self, i, uri);
+        AUTO_FREE char *uri = uri_below(self->target, manifest->entries[i].path);
+        const bool exists = !*manifest->entries[i].path || is_scope(uri);
 
-        free(uri);
-        if (outcome != KNARR_DONE)
-            return outcome;
-        knarr_result_clear(&self->result);
+        if (!exists && !merge_entry(self, &bulk, i, uri))
+            break;
     }
-    return KNARR_DONE;
+    return bulk_end(&bulk, &self->result);
 }
 
 /* ---- the two routes ---------------------------------------------------------------------- */
