@@ -2,13 +2,13 @@
 
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
-#include "cli/output/receipt.h"
+#include "cli/line/pending.h"
+#include "client/change.h"
 
 enum exit_code
 run_chmod(struct call *call)
 {
     const char *uri = call->arguments[1];
-    struct knarr_result result;
     struct knarr_write_options write_options;
     uint32_t mode;
 
@@ -16,6 +16,8 @@ run_chmod(struct call *call)
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    knarr_chmod(call->knarr, uri, mode, &write_options, &result);
-    return receipt_end(uri, &result);
+    const struct message request = chmod_message(uri, mode, &write_options);
+
+    pending_add(call, &request, nullptr, pending_print, nullptr);
+    return EXIT_DONE;
 }

@@ -1,10 +1,12 @@
 /* get - downloads a file, or with -r a directory. */
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/names/address.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
+#include "cli/line/pending.h"
 #include "cli/line/several.h"
 #include "cli/line/transfer.h"
 #include "cli/line/watched_path.h"
@@ -50,7 +52,7 @@ static void
 get_link_or_file(struct call *call, const struct knarr_entry *entry, struct tree_file target,
     const struct knarr_read_options *read_options, struct knarr_result *result)
 {
-    const bool is_typed = strcmp(target.path, call->arguments[1]) == 0;
+    const bool is_typed = !options.has_several && strcmp(target.path, call->arguments[1]) == 0;
     const bool is_link = options.recursive && is_stored_link(call->knarr, entry, result);
     struct progress progress = { .label = NULL };
     const struct frontend frontend = terminal_frontend(&progress);
@@ -182,6 +184,144 @@ get_found(struct call *call, const struct knarr_entry *found,
     return transfer_get_tree(call->knarr, found->uri, file, read_options);
 }
 
+static void
+print_withheld(void)
+{
+    if (access_first_withheld())
+        call_notice("only you can read some private files now, such as %s. Their name or their "
+                    "directory belongs to a user or a group that may have no right to them",
+            access_first_withheld());
+}
+
+/* ---- several small files --------------------------------------------------------------------- */
+
+/* The downloads that wait to share their syncs. They all go to one directory. */
+static struct {
+    struct download {
+        struct knarr_entry entry; /* with `uri`, on the heap */
+        struct target_file file;
+        struct knarr_result result;
+    } at[BATCH_REQUESTS];
+    size_t count;
+    char *directory;
+    struct knarr_read_options read_options;
+    bool inherits_owners;
+    bool may_have_lost_server; /* then each further task would only use up its timeouts */
+} downloads;
+
+static void
+get_in_task(void *download, struct knarr *reader, struct knarr *)
+{
+    struct download *self = download;
+    struct target_file *file = &self->file;
+
+    if (downloads.may_have_lost_server)
+        return;
+    self->result.outcome = KNARR_DONE;
+    file->is_link = options.recursive && is_stored_link(reader, &self->entry, &self->result);
+    if (self->result.outcome == KNARR_DONE) {
+        file->access = target_ask_access(reader, file->frontend, file->uri);
+        (file->is_link ? target_copy : target_get)(reader, file, &self->result);
+    }
+    downloads.may_have_lost_server |= self->result.outcome == KNARR_RETRY && !reader->socket;
+}
+
+static void
+run_downloads(struct call *call)
+{
+    const struct frontend frontend = terminal_frontend(nullptr);
+    AUTO_FREE char *top = memory_print("%s/.", downloads.directory);
+    const int top_fd = local_open_top(top);
+    struct tasks *tasks = tasks_new(call->knarr, nullptr);
+
+    for (struct download *self = downloads.at; self < downloads.at + downloads.count; self++) {
+        self->file.target.top_fd = top_fd;
+        self->file.frontend = &frontend;
+        self->file.tasks = tasks;
+        self->result = (struct knarr_result){ .outcome = KNARR_RETRY };
+        if (top_fd >= 0)
+            tasks_add(tasks, self->file.target.below, self->entry.size, get_in_task, self);
+    }
+    tasks_run(tasks);
+    downloads.may_have_lost_server = false;
+    tasks_free(&tasks);
+    if (top_fd >= 0)
+        close(top_fd);
+}
+
+/* A file that has failed goes again alone, which names the reason. */
+static enum exit_code
+end_download(struct call *call, struct download *self)
+{
+    if (self->result.outcome == KNARR_DONE)
+        return receipt_end_read(self->entry.uri, false, &self->result);
+    knarr_result_clear(&self->result);
+    if (!pending_has_lost_server() &&
+        get_file(call, &self->entry, downloads.directory, &downloads.read_options) == EXIT_DONE)
+        return EXIT_DONE;
+    pending_check_server(call);
+    return EXIT_FAILED;
+}
+
+static enum exit_code
+finish_downloads(struct call *call)
+{
+    enum exit_code code = EXIT_DONE;
+
+    local_inherit_owners(downloads.inherits_owners);
+    run_downloads(call);
+    for (struct download *self = downloads.at; self < downloads.at + downloads.count; self++) {
+        if (end_download(call, self) != EXIT_DONE)
+            code = EXIT_FAILED;
+        call_free_uri(&self->entry);
+        free((char *) self->file.target.path);
+    }
+    print_withheld();
+    free(downloads.directory);
+    downloads.count = 0;
+    return code;
+}
+
+/*
+ * Put off the download of a small file that replaces nothing, or only a regular file of its very name.
+ * A free name must still be free in the end, because a disk such as exFAT takes "a" and "A" for one.
+ */
+static bool
+get_later(struct call *call, const struct knarr_entry *entry,
+    const struct knarr_read_options *read_options)
+{
+    const char *directory = call->arguments[1];
+
+    if (entry->is_directory || entry->size > BATCH_FILE_BYTES || transfer_has_tree_options() ||
+        !local_is_directory(directory))
+        return false;
+    AUTO_FREE char *name = uri_unescape(view_of(local_name(entry->uri)));
+    AUTO_FREE char *target = memory_print("%s/%s", directory, name);
+    struct stat found;
+    const bool is_new = lstat(target, &found) != 0;
+
+    if (strchr(name, '/') || (!is_new && (!S_ISREG(found.st_mode) || local_is_alias(target))))
+        return false;
+    const bool inherits_owners = returns_to_folder(entry->uri, directory);
+
+    if (downloads.count == BATCH_REQUESTS || inherits_owners != downloads.inherits_owners ||
+        (downloads.count > 0 && strcmp(directory, downloads.directory) != 0))
+        pending_run(call);
+    if (downloads.count == 0)
+        downloads.directory = view_dup(view_of(directory));
+    downloads.inherits_owners = inherits_owners;
+    downloads.read_options = *read_options;
+    struct download *self = &downloads.at[downloads.count++];
+    const char *path = view_dup(view_of(target));
+
+    call_copy_entry_and_uri(&self->entry, entry);
+    self->file =
+        (struct target_file){ self->entry.uri, entry->mode, entry->mtime_ns, .is_new = is_new,
+            .target = { -1, local_name(path), path }, .read_options = &downloads.read_options };
+    pending_call_later(finish_downloads);
+    return true;
+}
+
 enum exit_code
 run_get(struct call *call)
 {
@@ -197,15 +337,17 @@ run_get(struct call *call)
         return call_usage(call, "%s", report.text);
     if (!past_connect(call, call->arguments[0]))
         return call->status;
-    if (past_stat(call->knarr, call->arguments[0], call_copy_entry_and_uri, &found, &result) ==
-        KNARR_DONE)
-        code = get_found(call, &found, &read_options);
-    else
-        code = call_refused(&result);
-    if (access_first_withheld())
-        call_notice("only you can read some private files now, such as %s. Their name or their "
-                    "directory belongs to a user or a group that may have no right to them",
-            access_first_withheld());
+    past_stat(call->knarr, call->arguments[0], call_copy_entry_and_uri, &found, &result);
+    if (options.has_several && result.outcome == KNARR_DONE && found.uri &&
+        get_later(call, &found, &read_options)) {
+        code = EXIT_DONE;
+    } else if (pending_run(call)) {
+        code = result.outcome == KNARR_DONE ? get_found(call, &found, &read_options)
+                                            : call_refused(&result);
+        print_withheld();
+    } else {
+        code = EXIT_FAILED;
+    }
     knarr_result_clear(&result);
     call_free_uri(&found);
     return code;

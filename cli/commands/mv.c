@@ -3,8 +3,9 @@
 #include "base/memory.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
+#include "cli/line/pending.h"
 #include "cli/line/several.h"
-#include "cli/output/receipt.h"
+#include "client/change.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -27,9 +28,8 @@ target_of_move(struct call *call)
 enum exit_code
 run_mv(struct call *call)
 {
-    struct knarr_result result;
     struct knarr_write_options write_options;
-    enum exit_code code;
+    enum exit_code code = EXIT_DONE;
     char *to;
 
     if (!options_for_write(call, &write_options))
@@ -39,10 +39,12 @@ run_mv(struct call *call)
     to = target_of_move(call);
     /* Without a slash, the bucket is the new name of a directory. */
     if (several_lacks_bucket(call, to) && strchr(to + strlen(URI_S3), '/')) {
+        pending_run(call);
         code = several_refuse_bucket(to);
     } else {
-        knarr_move(call->knarr, call->arguments[0], to, &write_options, &result);
-        code = receipt_end(to, &result);
+        const struct message request = move_message(call->arguments[0], to, &write_options);
+
+        pending_add(call, &request, nullptr, pending_print, nullptr);
     }
     free(to);
     return code;

@@ -3,15 +3,19 @@
 #include "base/memory.h"
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
+#include "cli/line/pending.h"
 #include "cli/line/several.h"
 #include "cli/line/transfer.h"
 #include "cli/output/receipt.h"
+#include "cli/output/terminal.h"
+#include "client/change.h"
 #include "client/mirror/copy_metadata.h"
 #include "client/tree/local.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* Add the file's name to a URI that ends with a slash: "viking://dir/file". */
 static char *
@@ -59,6 +63,53 @@ put_one(struct call *call, const char *file, const char *uri,
     return receipt_end(uri, &result);
 }
 
+/* An upload in the batch. */
+struct upload {
+    const char *file; /* an argument of the command */
+    struct knarr_write_options write_options;
+};
+
+/* After a failure that may pass, such as the loss of a cluster's leader, send the file alone. */
+static enum exit_code
+on_written(struct call *call, const void *context, struct batch_answer *answer)
+{
+    struct upload upload = *(const struct upload *) context;
+
+    if (answer->result.outcome != KNARR_RETRY || answer->result.seq > 0)
+        return receipt_end(answer->uri, &answer->result);
+    knarr_result_clear(&answer->result);
+    return put_one(call, upload.file, answer->uri, &upload.write_options);
+}
+
+/* Add a small regular file to the batch. False: it must go alone, which also explains any error. */
+static bool
+put_later(struct call *call, const char *uri, struct upload upload)
+{
+    const struct frontend frontend = terminal_frontend(nullptr);
+    struct local_source source;
+    struct stat found;
+    struct body body;
+    size_t length = 0;
+
+    if (stat(upload.file, &found) != 0 || !S_ISREG(found.st_mode) ||
+        several_lacks_bucket(call, uri) || !source_open(&source, upload.file))
+        return false;
+    source.frontend = &frontend;
+    upload.write_options.mode = copy_narrow_mode(&source);
+    void *bytes = source.sum ? source_read_small(&source, &length) : nullptr;
+    const struct put_hints hints = put_offer_file(call->knarr, source.fd, bytes ? length : 0);
+    struct message request = write_message(0, uri, length, &upload.write_options);
+
+    source_close(&source);
+    if (!bytes)
+        return false;
+    request.write.handover = hints.handover;
+    request.write.holes = hints.holes;
+    body_wrap(&body, bytes, length);
+    pending_add(call, &request, &body, on_written, memory_copy(&upload, sizeof upload));
+    return true;
+}
+
 enum exit_code
 run_put(struct call *call)
 {
@@ -70,7 +121,14 @@ run_put(struct call *call)
     if (!options_for_write(call, &write_options))
         return EXIT_USAGE;
     uri = uri_for(call->arguments[1], file);
-    if (!options.recursive || !local_is_directory(file)) {
+    if (options.has_several && !transfer_has_tree_options() &&
+        put_later(call, uri, (struct upload){ file, write_options })) {
+        free(uri);
+        return EXIT_DONE;
+    }
+    if (!pending_run(call)) {
+        code = EXIT_FAILED;
+    } else if (!options.recursive || !local_is_directory(file)) {
         code = put_one(call, file, uri, &write_options);
     } else if (call_connect(call)) {
         several_announce_bucket(call, uri);

@@ -2,20 +2,23 @@
 
 #include "cli/commands/commands.h"
 #include "cli/line/options.h"
-#include "cli/output/receipt.h"
+#include "cli/line/pending.h"
+#include "client/change.h"
 
 enum exit_code
 run_rm(struct call *call)
 {
-    struct knarr_result result;
     struct knarr_write_options write_options;
 
     if (!options_for_write(call, &write_options))
         return EXIT_USAGE;
     if (!call_connect(call))
         return call->status;
-    knarr_remove(call->knarr, call->arguments[0], options.recursive, &write_options, &result);
-    return receipt_end(call->arguments[0], &result);
+    const struct message request =
+        remove_message(call->arguments[0], options.recursive, &write_options);
+
+    pending_add(call, &request, nullptr, pending_print, nullptr);
+    return EXIT_DONE;
 }
 
 const struct poptOption rm_options[] = {

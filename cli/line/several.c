@@ -5,6 +5,7 @@
 #include "base/names/uri.h"
 #include "cli/line/options.h"
 #include "cli/line/past.h"
+#include "cli/line/pending.h"
 #include "cli/table.h"
 #include "client/tree/local.h"
 
@@ -245,13 +246,11 @@ check_target(struct call *call, const struct usage *usage)
 
 /* Return true if the next source would fail for the same reason. */
 static bool
-affects_all_sources(const struct call *call, enum exit_code code)
+affects_all_sources(struct call *call, enum exit_code code)
 {
-    struct knarr_result ping;
-
     if (code != EXIT_FAILED)
-        return code == EXIT_USAGE;
-    return call->knarr ? knarr_ping(call->knarr, &ping) != KNARR_DONE : call->status != EXIT_DONE;
+        return code == EXIT_USAGE || pending_has_lost_server();
+    return call->knarr ? !pending_check_server(call) : call->status != EXIT_DONE;
 }
 
 /*
@@ -294,8 +293,8 @@ run_each(struct call *call, const struct usage *usage, const char *target)
     return worst;
 }
 
-enum exit_code
-several_run(struct call *call, const struct usage *usage)
+static enum exit_code
+run_sources(struct call *call, const struct usage *usage)
 {
     const bool has_target = usage->repeated + 1 < usage->slot_count;
     enum exit_code code = EXIT_DONE;
@@ -310,4 +309,12 @@ several_run(struct call *call, const struct usage *usage)
     if (code != EXIT_DONE)
         return code;
     return run_each(call, usage, has_target ? call->arguments[call->count - 1] : NULL);
+}
+
+enum exit_code
+several_run(struct call *call, const struct usage *usage)
+{
+    const enum exit_code code = run_sources(call, usage), later = pending_end(call);
+
+    return later > code ? later : code;
 }

@@ -9,7 +9,7 @@
  *
  * So the function of a command handles only a single source.  After a failed source, the next
  * source follows.  A mistake that concerns all sources is printed once, and ends the command: a
- * wrong option, a wrong target, or a missing server.
+ * wrong option, a wrong target, or a missing server.  The sources share their waits (pending.h).
  */
 
 #include "cli/line/usage.h"

@@ -10,11 +10,14 @@
 #include "backends/openviking/redirectmap.h"
 #include "backends/openviking/state.h"
 #include "backends/shorthand.h"
+#include "base/cleanup.h"
 #include "base/names/object.h"
 #include "base/names/uri.h"
 #include "cli/commands/openviking/state.h"
 #include "cli/output/text.h"
 #include "cli/setup/safeguards.h"
+#include "client/batch.h"
+#include "client/change.h"
 
 #include <ftw.h>
 #include <inttypes.h>
@@ -27,6 +30,7 @@ struct copy {
     struct report *report;
     struct metafile_home primary;
     const char *directory; /* "" for the root */
+    struct batch *batch;   /* on the way to knarr */
     uint64_t files;
     bool is_ok;
 };
@@ -101,6 +105,64 @@ primary_of(const struct copy *self)
 }
 
 /* ---- to knarr ------------------------------------------------------------------------------ */
+
+struct sending {
+    struct copy *copy;
+    char *path; /* NULL for the marker of a directory */
+};
+
+static void
+on_sent(void *context, struct batch_answer *answer)
+{
+    AUTO_FREE struct sending *sending = context;
+    AUTO_FREE char *path = sending->path;
+    struct copy *self = sending->copy;
+
+    if (!self->is_ok) {
+        knarr_result_clear(&answer->result);
+        return;
+    }
+    batch_repeat_if_busy(self->move->knarr, false, answer);
+    self->is_ok = result_is_done(&answer->result, self->report)
+        ? !path || verify(self, primary_of(self), path, answer->uri)
+        : path && MOVE_FAIL(self->move, "cannot copy %s: %s", path, answer->result.reason);
+}
+
+static void
+send_later(struct copy *self, const char *path, const char *uri, uint64_t mtime_ns,
+    struct body *take_body)
+{
+    const struct sending sending = { self, path ? view_dup(view_of(path)) : nullptr };
+    const struct message request = write_message(0, uri, body_view(take_body).length,
+        &(struct knarr_write_options){ .acks = KNARR_ACKS_NONE, .mtime_ns = mtime_ns });
+
+    batch_add(self->batch, &request, take_body, on_sent, memory_copy(&sending, sizeof sending));
+}
+
+/* Add a small file of the primary to the batch. False: it must go alone. */
+static bool
+send_small(struct copy *self, const char *path)
+{
+    struct stream stream = { primary_of(self), .reading.path = path };
+    struct entry entry;
+    struct body body;
+
+    if (backend_lookup(self->primary.kind, self->primary.backend, path, &entry, &stream.error) !=
+            DONE ||
+        entry.size > BATCH_FILE_BYTES)
+        return false;
+    char *bytes = memory_new((size_t) entry.size + 1);
+
+    if (read_more(&stream, bytes, (size_t) entry.size + 1) != (ssize_t) entry.size) {
+        free(bytes);
+        return false;
+    }
+    AUTO_FREE char *uri = uri_of(path, "");
+
+    body_wrap(&body, bytes, (size_t) entry.size);
+    send_later(self, path, uri, entry.mtime_ns, &body);
+    return true;
+}
 
 static bool
 send_file(struct copy *self, struct blocking place, const char *path)
@@ -196,12 +258,12 @@ send_entry(void *context, const char *name, const struct entry *entry)
 {
     struct copy *self = context;
     char *path = memory_print("%s/%s", self->directory, name);
+    const bool is_sent = strcmp(name, MAP_NAME) == 0 ? send_map(self)
+        : safeguard_move_skips(path)                 ? true
+        : entry->is_directory                        ? send_directory(self, path)
+                              : send_small(self, path) || send_file(self, primary_of(self), path);
 
-    if (strcmp(name, MAP_NAME) == 0)
-        self->is_ok = send_map(self);
-    else if (!safeguard_move_skips(path))
-        self->is_ok = entry->is_directory ? send_directory(self, path)
-                                          : send_file(self, primary_of(self), path);
+    self->is_ok &= is_sent; /* a batch may have failed meanwhile */
     free(path);
     return self->is_ok;
 }
@@ -215,17 +277,28 @@ send_directory(struct copy *self, const char *path)
 {
     char *uri = uri_of(path, *path ? "/%" : "/backend_meta.json");
     const char *above = self->directory;
-    struct knarr_result result;
+    struct body empty;
     bool is_listed;
 
-    knarr_write(self->move->knarr, uri, "", 0, &without_acks, &result);
+    body_init(&empty);
+    send_later(self, nullptr, uri, 0, &empty);
     free(uri);
     self->directory = path;
-    is_listed = result_is_done(&result, self->report) &&
+    is_listed = self->is_ok &&
         backend_each(self->primary.kind, self->primary.backend, *path ? path : "/", send_entry,
             self, self->report) == DONE;
     self->directory = above;
     return is_listed && self->is_ok;
+}
+
+static bool
+send_all(struct copy *self)
+{
+    self->batch = batch_new(self->move->knarr, false);
+    self->is_ok = send_directory(self, "");
+    (self->is_ok ? batch_run : batch_cancel)(self->batch);
+    batch_free(&self->batch);
+    return self->is_ok;
 }
 
 /* ---- from knarr ---------------------------------------------------------------------------- */
@@ -311,7 +384,7 @@ copy_all(struct move *move, const struct conf *conf, const char *directory, bool
         DONE)
         return false;
     is_copied = is_source
-        ? send_directory(&self, "")
+        ? send_all(&self)
         : fetch_directory(&self, "") && blocking_flush(primary_of(&self), self.report) == DONE;
     metafile_close(&self.primary);
     if (is_copied)
