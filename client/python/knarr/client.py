@@ -256,7 +256,7 @@ class Client:
 
 
 @contextlib.contextmanager
-def opened_for_get(target):
+def opened_for_get(target, syncs=True):
     if hasattr(target, "write"):
         yield target
         return
@@ -272,7 +272,8 @@ def opened_for_get(target):
                 shutil.copymode(target, temporary)
             yield file
             file.flush()
-            os.fsync(file.fileno())
+            if syncs:
+                os.fsync(file.fileno())
         os.replace(temporary, target)
     finally:
         with contextlib.suppress(FileNotFoundError):

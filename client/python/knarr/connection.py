@@ -42,6 +42,9 @@ class Error(OSError):
     seq     not 0: the primary has the change, but too few backups have acknowledged the change
     """
 
+    cause, retry, seq = "", False, 0
+    request = 0  # the id of the refused request
+
 
 class CursorExpired(Error):
     """The server cannot tell what has changed since this cursor.  Forget your list of files, and begin without a cursor."""
@@ -50,16 +53,20 @@ class CursorExpired(Error):
 class NotReceived(ConnectionError):
     """The request had no effect.  A new connection can safely repeat the request."""
 
+    def __init__(self, *arguments, first=0):
+        super().__init__(*arguments)
+        self.first = first  # among several open requests, this holds from that id on
+
 
 CLASSES = {kind: type(kind.__name__, (Error, kind), {}) for kind in (
     FileNotFoundError, FileExistsError, PermissionError, NotADirectoryError, IsADirectoryError, TimeoutError)}
 
 
-def refusal(cause, reason, retry=False, seq=0):
+def refusal(cause, reason, retry=False, seq=0, request=0):
     number = CAUSES.get(cause, errno.EIO)
     kind = CursorExpired if cause == "cursor_expired" else CLASSES.get(type(OSError(number, "")), Error)
     error = kind(number, reason)
-    error.cause, error.retry, error.seq = cause, retry, seq
+    error.cause, error.retry, error.seq, error.request = cause, retry, seq, request
     return error
 
 
@@ -222,7 +229,7 @@ class Connection:
             header, *body = self.receive_frames()
             tag, *fields = unpack(header)[0]
             if tag == "LEAVING" and fields[0] < max(self.last_id, 1):
-                raise NotReceived(errno.ECONNRESET, "the server stops")
+                raise NotReceived(errno.ECONNRESET, "the server stops", first=fields[0] + 1)
             if tag == "ANSWER":
                 fields = Answer(*fields[:len(Answer._fields)])
             if tag == "ANSWER" and fields.outcome != 0:
@@ -230,13 +237,13 @@ class Connection:
                 if cause == "not_leader" and not number:
                     continue
                 if cause == "not_leader" and self.has_peers:
-                    raise NotReceived(errno.ECONNRESET, reason)
+                    raise NotReceived(errno.ECONNRESET, reason, first=number)
                 if seq and fields.is_busy:  # the caller goes on waiting at the next server
                     return tag, fields, b""
                 if reason != NOT_GREETED:
-                    raise refusal(cause, reason, outcome == 1, seq)
+                    raise refusal(cause, reason, outcome == 1, seq, number)
                 if number:  # the answer to a PING says nothing about the request
-                    raise NotReceived(errno.ECONNRESET, "the server has forgotten the connection")
+                    raise NotReceived(errno.ECONNRESET, "the server has forgotten the connection", first=number)
                 raise ConnectionResetError(errno.ECONNRESET, "the server has forgotten the connection; a change may or "
                                            "may not have happened")
             if tag in tags and fields[0] != 0:
