@@ -1,14 +1,17 @@
 #include "actors/reader/grep.h"
 
+#include "base/clock.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum {
     PARENTHESES_MAX = 100,
-    PAUSE_LINES = 64,
-    TRIES = 2, /* a stall of a virtual machine may count as processor time */
+    PAUSE_LINES = 64,     /* at first, and for a slow pattern */
+    FAST_NS = 150 * 1000, /* so many lines may be doubled */
+    TRIES = 2,            /* a stall of a virtual machine may count as processor time */
     BINARY_BYTES = 8 << 10,
     CHARACTERS = 0x110000, /* of Unicode */
     FOLDED_MAX = 2 * CHARACTERS,
@@ -111,7 +114,7 @@ grep_compile(struct pattern **pattern, struct view text, bool ignore_case, struc
 void
 grep_init(struct grep *self, struct pattern *pattern, const struct grep_position *position)
 {
-    *self = (struct grep){ .position = *position, .pattern = pattern };
+    *self = (struct grep){ .position = *position, .pattern = pattern, .lines_max = PAUSE_LINES };
     self->bytes = memory_resize(NULL, GREP_BUFFER_BYTES);
 }
 
@@ -151,13 +154,6 @@ grep_feed(struct grep *self, size_t bytes, bool is_at_end)
     }
 }
 
-static void
-advance(struct grep *self, size_t bytes)
-{
-    self->at += bytes;
-    self->position.offset += bytes;
-}
-
 /* Truncate a long line, but not inside a UTF-8 character. */
 static struct view
 cut(struct view line)
@@ -172,14 +168,14 @@ cut(struct view line)
 }
 
 static enum grep_step
-search(struct grep *self, struct view line)
+search(const struct grep *self, struct view line, struct grep_stop *now)
 {
     enum pattern_result result;
 
     if (line.length > 0 && line.at[line.length - 1] == '\r')
         line.length--;
     result = pattern_match(self->pattern, line, 0);
-    self->text = cut(line);
+    now->text = cut(line);
     if (result == PATTERN_MATCHES)
         return GREP_MATCH;
     return result == PATTERN_FAILS ? GREP_PAUSE : GREP_GAVE_UP;
@@ -187,52 +183,79 @@ search(struct grep *self, struct view line)
 
 /* Process one line, or the part that is available. */
 static enum grep_step
-next_line(struct grep *self)
+next_line(const struct grep *self, struct grep_stop *now)
 {
-    const char *start = self->bytes + self->at;
-    size_t left = self->used - self->at;
+    const char *start = self->bytes + now->at;
+    const size_t left = self->used - now->at;
     const char *newline = memchr(start, '\n', left);
-    size_t length = newline ? (size_t) (newline - start) : left;
-    struct grep_position here = self->position;
-    bool was_skipping = here.is_skipping;
+    const size_t length = newline ? (size_t) (newline - start) : left;
+    const size_t taken = newline ? length + 1 : length;
+    const struct grep_position here = now->position;
 
-    if (!newline && !self->is_at_end && left < GREP_BUFFER_BYTES && !was_skipping)
+    if (!newline && !self->is_at_end && left < GREP_BUFFER_BYTES && !here.is_skipping)
         return GREP_NEEDS_INPUT;
     if (left == 0)
         return self->is_at_end ? GREP_OVER : GREP_NEEDS_INPUT;
-    advance(self, newline ? length + 1 : length);
-    self->position.is_skipping = !newline;
-    if (newline)
-        self->position.line++;
-    if (was_skipping)
+    now->at += taken;
+    now->position =
+        (struct grep_position){ here.offset + taken, here.line + (newline != NULL), !newline };
+    if (here.is_skipping)
         return GREP_PAUSE;
-    self->match = here;
-    return search(self, (struct view){ start, length });
+    now->match = here;
+    return search(self, (struct view){ start, length }, now);
 }
 
 /*
- * Process some lines. A timer may cut this function off, so it changes only the fields of the grep.
+ * Process some lines, and note a stop at each match and at the end. A timer may cut this function
+ * off, so it changes only the stops.
  */
 static void
 next_lines(void *grep)
 {
     struct grep *self = grep;
+    struct grep_stop now = { .position = self->position, .at = self->at };
 
-    self->step = GREP_PAUSE;
-    for (int i = 0; i < PAUSE_LINES && self->step == GREP_PAUSE; i++)
-        self->step = next_line(self);
+    self->stop_count = self->stops_taken = 0;
+    for (size_t lines = 1;; lines++) {
+        now.step = next_line(self, &now);
+        const bool is_last =
+            lines == self->lines_max || (now.step != GREP_PAUSE && now.step != GREP_MATCH);
+
+        if (is_last || now.step == GREP_MATCH)
+            self->stops[self->stop_count++] = now;
+        if (is_last || self->stop_count == GREP_STOPS_MAX)
+            return;
+    }
+}
+
+/* Find the next stops. As long as the pattern is fast, each timer covers more lines. */
+static void
+look_ahead(struct grep *self)
+{
+    const uint64_t began_ns = clock_ns();
+
+    for (int i = 0; i < TRIES && self->at < self->used; i++) {
+        if (pattern_try(self->pattern, next_lines, self)) {
+            self->lines_max = clock_ns() - began_ns < FAST_NS
+                ? MIN(2 * self->lines_max, GREP_BUFFER_BYTES)
+                : MAX(self->lines_max / 2, PAUSE_LINES);
+            return;
+        }
+        self->lines_max = PAUSE_LINES;
+    }
+    next_lines(self);
 }
 
 enum grep_step
 grep_next(struct grep *self)
 {
-    const struct grep before = *self;
+    if (self->stops_taken == self->stop_count)
+        look_ahead(self);
+    const struct grep_stop *stop = &self->stops[self->stops_taken++];
 
-    for (int i = 0; i < TRIES; i++) {
-        if (pattern_try(self->pattern, next_lines, self))
-            return self->step;
-        *self = before;
-    }
-    next_lines(self);
-    return self->step;
+    self->position = stop->position;
+    self->match = stop->match;
+    self->text = stop->text;
+    self->at = stop->at;
+    return stop->step;
 }

@@ -27,6 +27,7 @@ enum {
     GREP_BUFFER_BYTES = 64 << 10,
     MATCH_TEXT_MAX = 1024,   /* reported bytes of a matching line */
     GREP_PATTERN_MAX = 4096, /* bytes */
+    GREP_STOPS_MAX = 64,
 };
 
 /* Compile a pattern. INVALID_ARGUMENT: the report has PCRE2's message and the position. */
@@ -48,6 +49,14 @@ enum grep_step {
     GREP_GAVE_UP, /* a line exceeded the limits */
 };
 
+/* Where a call of grep_next() ends. The other fields are as in struct grep. */
+struct grep_stop {
+    enum grep_step step;
+    struct grep_position position, match;
+    struct view text;
+    size_t at;
+};
+
 struct grep {
     struct grep_position position; /* of the first unprocessed byte */
 
@@ -59,7 +68,10 @@ struct grep {
     char *bytes;
     size_t at, used;
     bool is_at_end;
-    enum grep_step step; /* the latest */
+    struct grep_stop
+        stops[GREP_STOPS_MAX]; /* found ahead, because a timer for each costs too much */
+    size_t stop_count, stops_taken;
+    size_t lines_max; /* between two pauses */
 };
 
 void grep_init(struct grep *, struct pattern *, const struct grep_position *);

@@ -137,6 +137,33 @@ a_line_is_not_cut_within_a_character(void)
     check(strlen(matches) == 2 + 1023 + 1);
 }
 
+/* A page may end after any match, also while later ones are already found. */
+static void
+matches_share_a_timer_but_keep_their_positions(void)
+{
+    enum { LINES = 1000 };
+    struct pattern *compiled;
+    struct grep grep;
+    size_t length, searches = 0;
+
+    check(grep_compile(&compiled, view_of("a"), false, no_pause, &report) == DONE);
+    grep_init(&grep, compiled, &(struct grep_position){});
+    char *into = grep_buffer(&grep, &length);
+
+    for (size_t i = 0; i < LINES; i++)
+        memcpy(into + 2 * i, "a\n", 2);
+    grep_feed(&grep, 2 * LINES, true);
+    for (uint64_t line = 0; line < LINES; line++) {
+        check(grep_next(&grep) == GREP_MATCH && view_is(grep.text, "a"));
+        check(grep.match.line == line && grep.match.offset == 2 * line);
+        check(grep.position.line == line + 1 && grep.position.offset == 2 * line + 2);
+        searches += grep.stops_taken == 1;
+    }
+    check(searches <= LINES / GREP_STOPS_MAX + 1 && grep_next(&grep) == GREP_OVER);
+    grep_fini(&grep);
+    pattern_free(&compiled);
+}
+
 static void
 a_grep_resumes_at_an_earlier_position(void)
 {
@@ -250,6 +277,8 @@ static const struct test tests[] = {
     { "a long line is truncated for the search and for the match",
         a_long_line_is_truncated_for_the_search_and_for_the_match },
     { "a line is not cut within a character", a_line_is_not_cut_within_a_character },
+    { "matches share a timer but keep their positions",
+        matches_share_a_timer_but_keep_their_positions },
     { "a grep resumes at an earlier position", a_grep_resumes_at_an_earlier_position },
     { "an invalid pattern names the error and its position",
         an_invalid_pattern_names_the_error_and_its_position },
