@@ -178,6 +178,10 @@ struct upload {
      * checks these bytes, and passes them to upload_write() first. They are not written again.
      */
     uint64_t kept;
+    /* A hint: the bytes from `start` on were just read from the file with this version, in this place. */
+    struct upload_source {
+        uint64_t start, version;
+    } source;
     bool is_shared;       /* a hint has found old content, which needs no new space */
     enum outcome outcome; /* so far */
     struct report report;

@@ -9,8 +9,8 @@
  * files go with their directory. A part that gets no slot is written like any other file.
  *
  * An assembly is a PUT of all parts in a row. The assembly compares its bytes with the slots that
- * are in use, writes the other slots, and at last links the slot file to its path. Three rules
- * protect the stored bytes:
+ * are in use, unless they come from that very slot. It writes the other slots, and at last links the
+ * slot file to its path. Three rules protect the stored bytes:
  *
  *     1  A slot is in use while its claim has another name: a temporary, a stage, a pin or a part.
  *        Only the PUT that has made the claim writes to such a slot.
@@ -71,6 +71,13 @@ static void
 name_claim(const struct slots *self, uint64_t number, char name[static CLAIM_BYTES])
 {
     snprintf(name, CLAIM_BYTES, "%s-%" PRIu64, name_of(self->path), number);
+}
+
+/* Make the value of STUB_XATTR for the slot at `start`, and return its length. */
+static size_t
+print_pointer(const struct slots *self, uint64_t start, char pointer[static STUB_BYTES])
+{
+    return (size_t) snprintf(pointer, STUB_BYTES, "%" PRIu64 " %s", start, self->path);
 }
 
 enum claim { NEVER_CLAIMED, ABANDONED, IN_USE };
@@ -186,7 +193,7 @@ slots_claim(struct slots *self, const struct temporary *stub)
 {
     const off_t end = (off_t) (self->start + self->upload->change.expected);
     char name[CLAIM_BYTES], pointer[STUB_BYTES];
-    const int length = snprintf(pointer, sizeof pointer, "%" PRIu64 " %s", self->start, self->path);
+    const size_t length = print_pointer(self, self->start, pointer);
     struct stat found;
 
     if (disk->stat(self->fd, &found) != 0 ||
@@ -195,7 +202,7 @@ slots_claim(struct slots *self, const struct temporary *stub)
     name_claim(self, self->slot.number, name);
     disk->unlinkat(self->parent->fd, name, 0);
     return disk->linkat(stub->parent->fd, stub->name, self->parent->fd, name) == 0 &&
-        disk->setxattr(stub->fd, STUB_XATTR, pointer, (size_t) length) == 0;
+        disk->setxattr(stub->fd, STUB_XATTR, pointer, length) == 0;
 }
 
 void
@@ -246,6 +253,35 @@ may_copy(struct slots *self, size_t bytes)
     return self->copied <= COPIED_SLOTS * self->slot.bytes + self->upload->written / COPIED_DIVISOR;
 }
 
+/*
+ * Return true if the assembly has read its bytes at this offset from there, so that a comparison would
+ * only read them again. The source must be the slot's claim, and a stub that points to the slot.
+ */
+static bool
+is_from_slot(const struct slots *self, uint64_t at)
+{
+    const struct upload_source *source = &self->upload->source;
+    char name[CLAIM_BYTES], expected[STUB_BYTES], pointer[STUB_BYTES];
+    const size_t length = print_pointer(self, source->start, expected);
+    struct stat found;
+
+    if (source->start != at - at % self->slot.bytes)
+        return false;
+    name_claim(self, at / self->slot.bytes + 1, name);
+    const int fd = disk->openat(self->parent->fd, name,
+        O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC, 0);
+
+    if (fd < 0)
+        return false;
+    const bool is_source = disk->stat(fd, &found) == 0 &&
+        entry_of(self->place, &found).version == source->version &&
+        disk->getxattr(fd, STUB_XATTR, pointer, sizeof pointer) == (ssize_t) length &&
+        memcmp(pointer, expected, length) == 0;
+
+    disk->close(fd);
+    return is_source;
+}
+
 static enum outcome
 write_assembled(struct slots *self, struct view rest, struct report *report)
 {
@@ -258,7 +294,8 @@ write_assembled(struct slots *self, struct view rest, struct report *report)
         if (find_claim(self, at / self->slot.bytes + 1) != IN_USE)
             outcome = may_copy(self, bytes.length) ? write_at(self, bytes, at, report)
                                                    : report_conflict(self, report);
-        else if (!disk_has_bytes(self->fd, bytes.at, bytes.length, (off_t) at))
+        else if (!is_from_slot(self, at) &&
+            !disk_has_bytes(self->fd, bytes.at, bytes.length, (off_t) at))
             outcome = report_conflict(self, report);
         at += bytes.length;
         rest = view_after(rest, bytes.length);

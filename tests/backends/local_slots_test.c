@@ -92,7 +92,44 @@ a_late_part_never_writes_behind_the_assembly(void)
     check_object_and_end(&scene);
 }
 
+static void
+an_assembly_compares_bytes_from_another_source(void)
+{
+    static const struct {
+        const char *source;
+        uint64_t start;
+    } rows[] = {
+        { "/other", 0 },                /* no stub */
+        { PARTS "/00002", 0 },          /* the stub of another slot */
+        { PARTS "/00001", SLOT_BYTES }, /* the right stub, but these bytes come before it */
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct scene scene;
+        struct act act;
+        char found[SLOT_BYTES];
+
+        scene_begin(&scene, &subject);
+        check(make(&scene, PARTS) == DONE);
+        for (uint64_t number = 0; number <= 2; number++) {
+            begin_put(&act, &scene,
+                (const char *[]){ "/other", PARTS "/00001", PARTS "/00002" }[number], number);
+            act_write(&act, number == 1 ? "abcd" : "efgh", SLOT_BYTES);
+            act_finish(&act);
+            check(act_wait(&act) == DONE);
+        }
+        check(read_at(&scene, rows[i].source, 0, found, 0, 0) == DONE);
+        begin_put(&act, &scene, "/object", 0);
+        act.upload.source = (struct upload_source){ rows[i].start, scene.entry.version };
+        act_write(&act, "efgh", SLOT_BYTES);
+        check(act.endings == 1 && act_wait(&act) == REFUSED);
+        scene_end(&scene);
+    }
+}
+
 static const struct test tests[] = {
+    { "an assembly compares bytes from another source",
+        an_assembly_compares_bytes_from_another_source },
     { "a late part never changes the finished object",
         a_late_part_never_changes_the_finished_object },
     { "a late part never writes behind the assembly",

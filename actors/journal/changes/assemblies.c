@@ -257,6 +257,9 @@ add_part(struct assembly *self, uint64_t number, const struct catalog_row *row,
             break;
         if (slice.offset == 0 && slice.is_unchecked && !verified)
             verified = own = content_hash_new();
+        if (slice.offset == 0)
+            self->upload.source =
+                (struct upload_source){ self->upload.written, slice.entry.version };
         outcome = write_slice(self, own, (struct view){ slice.into, slice.got }, report);
     }
     if (outcome == DONE && verified && !content_hash_is(verified, wanted.hash))

@@ -38,13 +38,22 @@ def test_equal_parts_in_any_order_are_written_once(site):
     any_order(site)
 
 
+def test_the_assembly_reads_each_part_once(site):
+    upload = begin(site)
+    before = counter(site, "rchar")
+    for number in 1, 2, 3:
+        upload.send(number)
+    assert upload.ask_to_complete().status == 200
+    assert counter(site, "rchar") - before < 4 * PART
+
+
 def test_btrfs_has_slots_too(site):
     on_own_disk(site, "btrfs")
     any_order(site)
 
 
 def complete_reads_little(site, top):
-    """The assembly may be 64 MiB behind. It reads plain bytes twice, because it compares them with their slots."""
+    """The assembly may be 64 MiB behind."""
     if top is ENCRYPTED:
         needs_root()  # a server with keys hides its counters in /proc from its own user
     upload = begin(site, top)
@@ -52,7 +61,7 @@ def complete_reads_little(site, top):
         upload.send(number, bytes([number]) * PART)
     before = counter(site, "rchar")
     assert upload.ask_to_complete().status == 200
-    assert counter(site, "rchar") - before < (70 if top is ENCRYPTED else 135) * MIB, "Complete has read the parts"
+    assert counter(site, "rchar") - before < 70 * MIB, "Complete has read the parts"
     site.knarr("verify", "--content")
 
 
