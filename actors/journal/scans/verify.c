@@ -26,15 +26,46 @@
 
 enum {
     CATCH_UP_MS = 10000,
-    DOWN_MS = 2000,  /* for a backup that may be about to return */
-    CLAIM_MS = 3000, /* after this silence, another client may begin */
+    DOWN_MS = 2000,       /* for a backup that may be about to return */
+    CLAIM_MS = 3000,      /* after this silence, another client may begin */
+    TREE_ROWS_MAX = 4096, /* that we look at in one turn */
 };
 
-static bool
-has_caught_up(const struct journal *self, const struct feed *feed)
+struct pending_search {
+    struct journal *journal;
+    unsigned backup;
+    bool is_found;
+};
+
+static void
+find_pending(void *context, const struct catalog_row *row)
 {
-    return feed->session.is_open && feed->record.cursor >= self->scans->verifying.position &&
-        !feed->suspects;
+    struct pending_search *search = context;
+
+    search->is_found = search->is_found || feed_lacks(search->journal, search->backup, row);
+}
+
+/* Return true if the run is about a small tree, and the backup lags only elsewhere, if at all. */
+static bool
+has_whole_tree(struct journal *self, unsigned backup)
+{
+    const char *tree = self->scans->verifying.tree;
+    struct pending_search search = { self, backup, .is_found = false };
+
+    return tree[1] &&
+        catalog_rows_with_tombstones(self->catalog, tree, "", TREE_ROWS_MAX, find_pending,
+            &search) < TREE_ROWS_MAX &&
+        !search.is_found;
+}
+
+static bool
+has_caught_up(struct journal *self, unsigned backup)
+{
+    const struct feed *feed = feed_of(self, backup);
+
+    return feed->session.is_open &&
+        ((feed->record.cursor >= self->scans->verifying.position && !feed->suspects) ||
+            has_whole_tree(self, backup));
 }
 
 static void
@@ -47,7 +78,7 @@ begin_scan(struct journal *self, unsigned place)
     struct asked_scan *asked = &scanning_of(self, place)->asked;
     const bool may_return = down && waited_ms < DOWN_MS;
     const bool may_catch_up =
-        feed && !down && !has_caught_up(self, feed) && waited_ms < CATCH_UP_MS;
+        feed && !down && !has_caught_up(self, place - 1) && waited_ms < CATCH_UP_MS;
 
     if (!is_paused && (may_return || may_catch_up))
         return;
@@ -102,12 +133,29 @@ old_form(const struct journal *self)
     return root_keys_have_retired(self->conf->keys) ? "need a retired key" : "be unencrypted";
 }
 
+static uint64_t
+count_archived(struct journal *self, unsigned place)
+{
+    const struct view tree = view_of(self->scans->verifying.tree);
+    const uint32_t id = place_id(self, place);
+    const uint64_t all = catalog_finding_count(self->catalog, id, FINDING_ARCHIVED);
+    struct catalog_finding finding = { .path = "" };
+    char owner[PATH_BYTES_MAX + 1];
+    uint64_t count = 0;
+
+    if (all == 0 || tree.length <= 1)
+        return all;
+    while (catalog_finding_next(self->catalog, id, &finding))
+        count += finding.kind == FINDING_ARCHIVED &&
+            finding_owner(self, place, finding.path, owner) && path_overlaps(view_of(owner), tree);
+    return count;
+}
+
 /* Say why the scan is incomplete. An archived file may be damaged, or may need a retired key. */
 static void
 describe_unseen(struct journal *self, unsigned place, struct report *unseen)
 {
-    const uint64_t archived =
-        catalog_finding_count(self->catalog, place_id(self, place), FINDING_ARCHIVED);
+    const uint64_t archived = count_archived(self, place);
     const struct asked_scan *asked = &scanning_of(self, place)->asked;
     const struct backlog *backlog;
 
@@ -127,8 +175,9 @@ describe_unseen(struct journal *self, unsigned place, struct report *unseen)
     if (place == 0 || unseen->text[0])
         return;
     backlog = feed_backlog(self, place - 1);
-    if (backlog->faults > 0 ||
-        feed_of(self, place - 1)->record.cursor < self->scans->verifying.position)
+    if ((backlog->faults > 0 ||
+            feed_of(self, place - 1)->record.cursor < self->scans->verifying.position) &&
+        !has_whole_tree(self, place - 1))
         report_set(unseen, RETRY, CAUSE_NONE,
             "%" PRIu64 " pending; see " CMD "knarr status" CMD_END, backlog->rows);
 }

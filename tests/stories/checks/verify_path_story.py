@@ -7,7 +7,7 @@ import shutil
 
 import pytest
 
-from support import MIB, ROOT, backup, content_of, has, until
+from support import MIB, ROOT, backup, content_of, flaky, has, until
 from support.buckets import store
 from support.costs import Meter, make_files
 from support.damage import PRIMARY, QUICK_MAPS, at, await_holders, begin, edit, put, repair, rot, sync_and_restart, verify
@@ -82,6 +82,17 @@ def test_findings_outside_the_path_neither_come_nor_go(site):
     rot(at(site, "b1", "notes0"))  # which makes it right again
     assert verify(site, "--content", "notes0") == {}
     assert repair(site) == {(name, "b1"): "damaged" for name in OUTSIDE if name != "notes0"}
+
+
+def test_a_backup_that_lags_elsewhere_is_checked_all_the_same(site):
+    site.configure([flaky("b1", site.path("b1"), site.steer("control", "put fail refused permission_denied path=stuck"))])
+    site.start()
+    put(site, "notes/a", b"inside")
+    site.write("other/stuck", "text")
+    until(lambda: site.status()["failures"], "the backup refuses the file")
+    assert counts(site, "notes") == {"primary": 1, "b1": 1}
+    for path in "other", "other/stuck":
+        has(site.knarr("verify", path, code=1), "b1: not seen: 1 pending")
 
 
 def test_only_the_added_files_at_the_path_are_adopted(site):

@@ -113,6 +113,17 @@ def test_a_worker_learns_nothing_by_asking(site):
     assert "KIT" not in [message["tag"] for message in worker.heard]
 
 
+def test_a_verify_of_another_path_does_not_name_it(site):
+    home = narrow_home(site)
+    site.write(ROOT + "secret", "a", "--wait")
+    worker = ScriptedWorker(home)
+    worker.send("PROGRESS", state=2, cursor=worker.expect("OFFERED")["position"])
+    command = site.start_client("verify", ROOT + "secret")
+    until(lambda: worker.listen() or command.poll() is not None, "the command ends")
+    worker.listen()
+    assert command.returncode == 0 and b"secret" not in worker.raw
+
+
 # ---- what does not depend on it ------------------------------------------------------------------
 
 def test_other_paths_do_not_wait_for_it(site):
