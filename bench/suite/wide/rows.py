@@ -152,7 +152,7 @@ def restore(side: Knarr) -> Work:
 
 def library(load: str, place: Callable[[Knarr], str] = lambda _: "data") -> Ours:
     return lambda side: partial(side.server.load, load, place(side), count=side.data.count, files=side.data.count,
-                                size=side.data.size, drains="yes")
+                                size=side.data.size if load == "fill" else 0, drains="yes")
 
 
 def python(side: Knarr) -> Any:
