@@ -102,6 +102,7 @@ struct change {
     /*
      * LINK in a bucket: with `sets_attributes`, the copy gets the mode, the time and the
      * attributes. A source with another entry.version than this is a CONFLICT; 0: any version.
+     * Given also the `size` and the `hash` of that version, many copies may share a listing.
      */
     uint64_t if_version;
 
@@ -109,7 +110,7 @@ struct change {
     uint64_t size;     /* or SIZE_UNKNOWN */
     const char *owner; /* the client's path, which selects the encryption key; NULL: `path` */
     bool is_encrypted; /* the caller has already encrypted the content */
-    /* On a primary's disk: store this instead of a content, with the size 0; or NULL. */
+    /* On a primary's disk: store this instead of a content, with the size 0; or NULL. Read last. */
     const struct placeholder *placeholder;
     /*
      * If the kind RESUMES: the content collects at this path, and stays there if the upload ends
@@ -256,6 +257,7 @@ struct lookup {
     struct attributes *attributes; /* a result; NULL: not wanted */
     struct entry entry;            /* a result */
     bool only_files;               /* a hint: a directory may count as NOT_FOUND */
+    bool expects_absence;          /* a hint, with only_files: many lookups may share a listing */
     /* In a bucket: first wait until no unanswered request can still change the path. */
     bool awaits_late_requests;
     struct placeholder *placeholder; /* a result, if the entry is one; NULL: not wanted */

@@ -630,6 +630,7 @@ copy_object(struct job *job, const struct item *other, struct report *report)
     change.to = change.path;
     change.path = other->path;
     change.sets_attributes = true;
+    change.hash = fingerprint_is_known(&other->copy.stored) ? other->copy.stored.hash : nullptr;
     change.if_version = job->offer.checks ? 0 : other->copy.etag;
     if (change.if_version != 0)
         outcome = job_change(job, change, report);
@@ -717,7 +718,7 @@ content_copy(struct job *job, const struct item *right, struct report *report)
 static bool
 may_meet_foreign_object(struct job *job)
 {
-    struct lookup found = { .path = job->item.path, .only_files = true };
+    struct lookup found = { .path = job->item.path, .only_files = true, .expects_absence = true };
     struct report report;
 
     return job->assumes_no_file && destination(job) == job->item.path &&

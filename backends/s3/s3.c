@@ -5,6 +5,7 @@
  * acknowledged object is durable, so a flush does no work. The writer's handle assumes that no
  * other process writes to the place.
  */
+#include "backends/request.h"
 #include "backends/s3/s3_internal.h"
 
 #include "base/clock.h"
@@ -87,6 +88,20 @@ await_late_requests(struct job *job, const char *path)
     return outcome;
 }
 
+/* Return NOT_FOUND if a shared listing shows that the path has no file, and otherwise DONE. */
+static enum outcome
+look_in_listing(struct job *job, const char *path)
+{
+    char *key = key_of(job->place, path, false, &job->report);
+    const bool is_absent = key && gather_lookup(job, key).state == SEEN_ABSENT;
+
+    free(key);
+    if (!is_absent)
+        return DONE;
+    return report_set(&job->report, REFUSED, CAUSE_NOT_FOUND, "%s: there is no file at %s",
+        job->place->name, path_excerpt(path).text);
+}
+
 static enum outcome
 s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, struct report *report)
 {
@@ -98,6 +113,8 @@ s3_lookup(struct backend *self, struct fiber *fiber, struct lookup *lookup, stru
 
     job_init(&job, self, waiting_fiber(self, fiber));
     outcome = lookup->awaits_late_requests ? await_late_requests(&job, lookup->path) : DONE;
+    if (outcome == DONE && lookup->expects_absence && lookup->only_files)
+        outcome = look_in_listing(&job, lookup->path);
     if (outcome == DONE)
         outcome = object_lookup(&job, &reading);
     lookup->entry = reading.entry;

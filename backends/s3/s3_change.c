@@ -53,6 +53,14 @@ keep_parent(struct task *task)
     return outcome;
 }
 
+/* Return true if a request for many objects has deleted this one. Only a backup has so many tasks. */
+static bool
+is_deleted_with_others(struct task *task, const char *key)
+{
+    return task->change->kind == REMOVE && !task->job.place->is_primary &&
+        gather_deletion(&task->job, key);
+}
+
 /* Delete the task's file, whatever the version. A late attempt leaves a newer version alone. */
 static enum outcome
 delete_file(struct task *task)
@@ -60,7 +68,7 @@ delete_file(struct task *task)
     struct job *job = &task->job;
     enum outcome outcome = keep_parent(task);
 
-    if (outcome != DONE)
+    if (outcome != DONE || is_deleted_with_others(task, task->key))
         return outcome;
     tag_add_delete_condition(job->place, task->key, s3_next_request(job));
     tag_remember(job->place, task->key, NULL);
@@ -169,7 +177,7 @@ remove_one(struct task *task)
     if (outcome == DONE && task_may_meet_directory(task, task->key)) {
         char *marker = key_below(task->key);
 
-        outcome = s3_send_delete(job, marker);
+        outcome = is_deleted_with_others(task, marker) ? DONE : s3_send_delete(job, marker);
         free(marker);
     }
     return forget_if_done(task, outcome);
@@ -303,6 +311,52 @@ change_existing(struct task *task)
     return outcome;
 }
 
+/*
+ * Return true if the change knows all metadata of its copy. It does not know the hashes of blocks,
+ * nor whether the copy gets a version id (version_of_copy()).
+ */
+static bool
+describes_copy(const struct task *task)
+{
+    const struct change *change = task->change;
+    const struct backend *place = task->job.place;
+
+    return change->sets_attributes && change->hash && change->if_version != 0 &&
+        change->is_path_clear && place->is_unversioned &&
+        (change->size <= S3_BLOCK_BYTES || place->is_encrypted);
+}
+
+/* Apply a LINK. If we need only the source's ETag, a shared listing can replace the HEAD. */
+static enum outcome
+link_current(struct task *task)
+{
+    struct job *job = &task->job;
+    const struct change *change = task->change;
+
+    if (!describes_copy(task))
+        return change_existing(task);
+    const struct sighting source = gather_lookup(job, task->key);
+    const bool has_parts = strchr(source.tag, '-') || source.size > job->place->bucket->copy_bytes;
+
+    if (source.state != SEEN_PRESENT || version_of(source.tag) != change->if_version || has_parts)
+        return change_existing(task);
+    char *tag = tag_copy(source.tag);
+    enum outcome outcome = task_prepare_parent(task, task->to);
+
+    if (outcome == DONE)
+        outcome = object_copy(job,
+            &(struct copy){ .from = task->key,
+                .to = task->to,
+                .tag = tag,
+                .size = source.size,
+                .change = change,
+                .etag = task_reports_etag(task) ? change->etag : nullptr });
+    if (outcome == DONE && change->version_id)
+        *change->version_id = (struct version_id){ "" };
+    free(tag);
+    return outcome;
+}
+
 /* Apply a LINK whose source is an earlier version of an object (base/bucket/object_version.h). */
 static enum outcome
 link_version(struct task *task)
@@ -355,8 +409,7 @@ change_run(struct task *task)
     case CHMOD: return task->change->path[1] ? change_existing(task) : DONE;
     case RENAME: return change_existing(task);
     case LINK:
-        return path_is_object_version(task->change->path) ? link_version(task)
-                                                          : change_existing(task);
+        return path_is_object_version(task->change->path) ? link_version(task) : link_current(task);
     default: return refuse(task, CAUSE_UNSUPPORTED, "the change is unknown");
     }
 }

@@ -126,9 +126,12 @@ prepare_whole(const struct copying *self, struct s3_request *request)
     /* rclone reports no ETag if only the metadata changes. */
     request->success_element = is_in_place ? "CopyObjectResult" : COPY_TAG;
     s3_allow_work_bytes(request, self->copy->size);
-    if (self->source)
+    if (self->source || self->copy->change)
         s3_request_header(request, "x-amz-metadata-directive", "REPLACE");
-    add_labels(self, request);
+    if (self->source || !self->copy->change)
+        add_labels(self, request);
+    else
+        object_describe_copy(self->copy->change, self->copy->to, request);
 }
 
 static void

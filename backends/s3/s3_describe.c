@@ -66,20 +66,44 @@ object_print_time(char text[OBJECT_TIME_BYTES], uint64_t mtime_ns)
         ns / MTIME_SECOND, ns % MTIME_SECOND);
 }
 
-/* Add time and mode as rclone and s3fs do, and hashes for comparisons by other programs. */
-uint64_t
-object_describe(const struct task *task, uint64_t part_bytes, struct s3_request *request)
+/* Add time and mode as rclone and s3fs do, and all else that does not depend on the bytes. */
+static uint64_t
+describe_file(const struct backend *self, const struct change *change, const char *key,
+    struct s3_request *request)
 {
-    const struct change *change = task->change;
     const uint64_t time_ns = change->mtime_ns ? change->mtime_ns : clock_wall_ns();
-    char hash[S3_HASH_TEXT_BYTES], time[OBJECT_TIME_BYTES];
+    char time[OBJECT_TIME_BYTES];
 
-    object_add_attributes(task->job.place, request, task->key, change->attributes);
+    object_add_attributes(self, request, key, change->attributes);
     object_print_time(time, time_ns);
     s3_request_header(request, METADATA "mtime", "%s", time);
     s3_request_header(request, METADATA "mode", "%u", 0100000 | change->mode);
     if (change->as_of)
         s3_request_header(request, METADATA "knarr-seq", "%" PRIu64, change->as_of);
+    object_add_storage_class(self, request, key);
+    if (self->bucket->guesses_type && !bucket_header(self->bucket, "content-type"))
+        s3_request_header(request, "content-type", "%s", name_type(key));
+    return time_ns;
+}
+
+void
+object_describe_copy(const struct change *change, const char *key, struct s3_request *request)
+{
+    char hash[S3_HASH_TEXT_BYTES];
+
+    describe_file(request->place, change, key, request);
+    object_hash(change, hash);
+    s3_request_header(request, S3_HASH_LABEL, "%s", hash);
+}
+
+/* Describe the file, and add hashes for comparisons by other programs. */
+uint64_t
+object_describe(const struct task *task, uint64_t part_bytes, struct s3_request *request)
+{
+    const struct change *change = task->change;
+    const uint64_t time_ns = describe_file(task->job.place, change, task->key, request);
+    char hash[S3_HASH_TEXT_BYTES];
+
     if (part_bytes == 0) {
         object_hash(change, request->hash); /* the service compares it with the body */
         if (!*request->hash)
@@ -95,10 +119,6 @@ object_describe(const struct task *task, uint64_t part_bytes, struct s3_request 
         if (!task->job.place->is_encrypted)
             s3_request_header(request, S3_BLOCKS_LABEL, S3_BLOCKS_IN_SIDECAR);
     }
-    object_add_storage_class(task->job.place, request, task->key);
-    if (task->job.place->bucket->guesses_type &&
-        !bucket_header(task->job.place->bucket, "content-type"))
-        s3_request_header(request, "content-type", "%s", name_type(task->key));
     return time_ns;
 }
 

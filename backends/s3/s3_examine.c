@@ -308,8 +308,11 @@ versioning_read(struct job *job)
 
     if (job->place->bucket->loses_metadata)
         return VERSIONING_OFF;
-    if (read_setting(job, "versioning", VERSIONING, &setting) != DONE)
-        return job->report.cause == CAUSE_UNSUPPORTED ? VERSIONING_OFF : VERSIONING_UNKNOWN;
+    if (read_setting(job, "versioning", VERSIONING, &setting) != DONE) {
+        job->place->is_unversioned = job->report.cause == CAUSE_UNSUPPORTED;
+        return job->place->is_unversioned ? VERSIONING_OFF : VERSIONING_UNKNOWN;
+    }
+    job->place->is_unversioned = !*setting.status;
     if (strcmp(setting.status, "Enabled") == 0)
         return VERSIONING_ON;
     for (size_t i = 0; i < sizeof off / sizeof *off; i++)

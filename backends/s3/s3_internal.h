@@ -16,6 +16,7 @@
  *                   s3_upload.c      multipart uploads
  *                   s3_copy.c        copies one object
  *                   s3_read.c        lookup and read
+ *                   s3_gather.c      one request for the lookups or deletions of many jobs
  *                   s3_examine.c     tests the features of the service
  *                   s3_cleanup.c     removes garbage
  *                   directory/       markers, listings, old versions, and changes of whole trees
@@ -130,9 +131,12 @@ struct backend {
     unsigned condition_refusals[CONDITIONS]; /* in a row; s3_fallback.c */
     /* The service wants each body's SHA-256; s3_fallback.c. */
     bool refuses_unsigned;
-    bool may_hide_keys;   /* see directory/s3_hidden.c */
-    struct bytes hiding;  /* the directories with hidden keys, each with a NUL */
-    bool refuses_batches; /* of deletions; s3_sweep.c */
+    bool may_hide_keys;                    /* see directory/s3_hidden.c */
+    struct bytes hiding;                   /* the directories with hidden keys, each with a NUL */
+    bool refuses_batches;                  /* of deletions; s3_sweep.c */
+    struct gathering *lookups, *deletions; /* that further jobs may join; s3_gather.c */
+    bool lists_singly, deletes_singly;     /* their shared requests are of no use here */
+    bool is_unversioned;                   /* and not just suspended; s3_examine.c */
     struct recent *recents;
     struct prefix_count *prefix_counts;   /* s3_recent.c */
     struct running_check *running_checks; /* s3_whole.c */
@@ -230,6 +234,24 @@ enum sweep_choice sweep_choose(const struct sweep *, const char *key, const char
 
 enum outcome sweep_run(struct job *, struct sweep *);
 enum outcome sweep_clear(struct job *, const char *key); /* delete all objects below the key */
+/* Add a key to the body of a batch delete. `tag`: the object's expected ETag; or NULL. */
+void batch_delete_add(struct bytes *body, const char *key, const char *tag);
+/* Send the batch, whose keys lie at or below `tree`. DONE: all objects are gone. */
+enum outcome batch_delete_send(struct job *, const char *tree, struct bytes *body, size_t count);
+bool batch_delete_is_refused(const struct s3_request *); /* by a service that has none like it */
+
+/* ---- s3_gather.c ---- */
+
+/* What a shared listing says about a key. */
+struct sighting {
+    enum { NOT_LISTED_FOR, SEEN_ABSENT, SEEN_PRESENT } state; /* the first: send a HEAD */
+    uint64_t size;
+    char tag[S3_TAG_BYTES];
+};
+
+struct sighting gather_lookup(struct job *, const char *key);
+/* Return true if a shared request has deleted the object. Otherwise send your own. */
+bool gather_deletion(struct job *, const char *key);
 
 /* ---- s3_copy.c ---- */
 
@@ -241,7 +263,7 @@ struct copy {
     uint64_t size;
     /*
      * For new metadata: a CHMOD or a LINK, and the source's HEAD from s3_take_response(). Else
-     * NULL.
+     * NULL. Without the HEAD, the change must have the hash, and the source no blocks or parts.
      */
     const struct change *change;
     const struct s3_request *source;
@@ -261,6 +283,8 @@ enum { UNCERTAIN_MS = 5000 }; /* longest time to execute a received request, plu
 void uncertain_after_attempt(struct backend *, struct s3_request *, enum outcome);
 void uncertain_after_failure(struct backend *, const struct s3_request *);
 void uncertain_add(struct backend *, const char *key); /* a late request may still hit the key */
+/* The same for a key in the body of a request that has ended, if an attempt was lost. */
+void uncertain_add_if_lost(struct backend *, const struct s3_request *, const char *key);
 /* Return the time until which the key, a key above or a key below is uncertain; or 0. */
 uint64_t uncertain_until_ms(struct backend *, const char *key);
 

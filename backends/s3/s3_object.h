@@ -19,6 +19,8 @@ struct task;
 
 enum { S3_HASH_TEXT_BYTES = 2 * CONTENT_HASH_BYTES + 1 };
 
+/* Give a copy of one block the metadata that a PUT with this change, and its hash, would give it. */
+void object_describe_copy(const struct change *, const char *key, struct s3_request *);
 void object_hash(const struct change *, char text[S3_HASH_TEXT_BYTES]); /* "" if unknown */
 /* Add the configured class, if the key is for content. A copy does not inherit its class. */
 void object_add_storage_class(const struct backend *, struct s3_request *, const char *key);
@@ -71,6 +73,7 @@ void tag_suspect(struct backend *, const char *key);
 bool tag_may_exist(const struct backend *, const char *key);
 /* Add a condition: the request may only replace the expected object. */
 void tag_add_condition(const struct backend *, const char *key, struct s3_request *);
+const char *tag_expected(const struct backend *, const char *key); /* or NULL */
 void tag_add_delete_condition(const struct backend *, const char *key,
     struct s3_request *); /* if ETag is known */
 /* Did the request meet a different object than expected? The caller must then record its ETag. */

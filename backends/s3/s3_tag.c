@@ -103,14 +103,22 @@ tag_add_condition(const struct backend *self, const char *key, struct s3_request
         s3_request_condition(request, IF_ABSENT, "*");
 }
 
-void
-tag_add_delete_condition(const struct backend *self, const char *key, struct s3_request *request)
+const char *
+tag_expected(const struct backend *self, const char *key)
 {
     uint64_t hash;
     const struct tag *tag = self->tags ? slot_of(self, key, &hash) : NULL;
 
-    if (tag && tag->key == hash && *tag->text)
-        s3_request_condition(request, IF_SAME_DELETE, tag->text);
+    return tag && tag->key == hash && *tag->text ? tag->text : nullptr;
+}
+
+void
+tag_add_delete_condition(const struct backend *self, const char *key, struct s3_request *request)
+{
+    const char *tag = tag_expected(self, key);
+
+    if (tag)
+        s3_request_condition(request, IF_SAME_DELETE, tag);
 }
 
 static void

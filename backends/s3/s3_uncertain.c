@@ -83,6 +83,13 @@ uncertain_add(struct backend *self, const char *key)
     add_key(self, key, clock_ms() + UNCERTAIN_MS);
 }
 
+void
+uncertain_add_if_lost(struct backend *self, const struct s3_request *request, const char *key)
+{
+    if (request->lost_tries > 0)
+        add_key(self, key, clock_ms() + UNCERTAIN_MS + request->work_ms);
+}
+
 /* Return true if the result of a change is unknown: the service, a proxy or this client gave up. */
 static bool
 is_lost(const struct s3_request *request, enum outcome outcome)

@@ -103,17 +103,6 @@ check_parents(struct job *job, struct report *report)
     return DONE;
 }
 
-/* Return true if later rows may still empty the directory. */
-static bool
-awaits_children(const struct job *job)
-{
-    for (const struct job *later = job->newer; later; later = later->newer)
-        if (later->kind == ROW_JOB && path_is_under(later->item.row.path, job->item.row.path) &&
-            later->item.row.kind == REMOVE)
-            return true;
-    return !job->backup->jobs.has_all || job_has_items_below(job, ITEMS_FAILED);
-}
-
 /* What a removal may meet. If that can only be a file, a bucket saves a listing. */
 enum removal { ONLY_A_FILE, MAYBE_A_DIRECTORY };
 
@@ -148,6 +137,8 @@ remove_path(struct job *job, enum removal removal, struct report *report)
     const struct rounds *rounds = &job->backup->rounds;
     enum outcome outcome;
 
+    if (!is_file && backup_is_bucket(job->backup) && job_precedes_children(job))
+        return job_defer(job, "waits until its directory is empty", report);
     if (!is_file && rounds->emptied > rounds->flushed && job_await_round(job, report) != DONE)
         return RETRY;
     outcome = job_change(job,
@@ -159,7 +150,7 @@ remove_path(struct job *job, enum removal removal, struct report *report)
     }
     if (report->cause != CAUSE_DIRECTORY_NOT_EMPTY)
         return outcome;
-    if (awaits_children(job))
+    if (job_awaits_children(job))
         return job_defer(job, "waits until its directory is empty", report);
     if (job->item.row.kind != PUT || job->item.row.excluded)
         return DONE;

@@ -40,6 +40,9 @@ enum outcome inspect_look_up(struct job *, struct inspection *, struct report *)
 /* Hash the file at the path, and record the result in job->item and job->old. */
 enum outcome inspect_hash_file(struct job *, const struct entry *, struct report *);
 bool job_has_items_below(const struct job *, enum item_query); /* in the manifest */
+bool job_awaits_children(const struct job *); /* later rows may still empty its directory */
+/* Return true if a later job has yet to remove something from it, so we need not ask a bucket. */
+bool job_precedes_children(const struct job *);
 bool job_may_have_directory(const struct job *); /* the index knows one, or cannot tell */
 
 /* moved.c */

@@ -21,6 +21,32 @@ job_has_items_below(const struct job *job, enum item_query query)
     return manifest_has_below(&job->backup->manifest, query, job->item.path);
 }
 
+/* Return the next job that will remove a path in the directory; or NULL. */
+static const struct job *
+next_removal_below(const struct job *job)
+{
+    for (const struct job *later = job->newer; later; later = later->newer)
+        if (later->kind == ROW_JOB && path_is_under(later->item.row.path, job->item.row.path) &&
+            later->item.row.kind == REMOVE)
+            return later;
+    return nullptr;
+}
+
+bool
+job_awaits_children(const struct job *job)
+{
+    return next_removal_below(job) || !job->backup->jobs.has_all ||
+        job_has_items_below(job, ITEMS_FAILED);
+}
+
+bool
+job_precedes_children(const struct job *job)
+{
+    const struct job *child = next_removal_below(job);
+
+    return child && (child->old.copy.exists || child->old.row.kind == MKDIR);
+}
+
 /*
  * Return true if an unfinished attempt may have changed the path. A tombstone that was only deferred
  * has inspected the file, and has changed nothing.
@@ -102,6 +128,19 @@ was_held(const struct job *job)
     return job->old.row.kind == NO_ROW && job->old.copy.exists;
 }
 
+/*
+ * Return true if this very tombstone has only waited for the files in its directory. That attempt
+ * has left no file at the path, and the removal lists the directory anyway.
+ */
+static bool
+has_awaited_children(const struct job *job)
+{
+    const struct message_item *old = &job->old.row, *row = &job->item.row;
+
+    return row->kind == REMOVE && old->kind == REMOVE && old->seq == row->seq &&
+        row_is_deferred(old) && !job->old.copy.exists && !row_meets_former_primary(&job->facts);
+}
+
 /* Return false if the index can safely replace the lookup. That saves a bucket a request. */
 static bool
 needs_lookup(const struct job *job)
@@ -109,7 +148,7 @@ needs_lookup(const struct job *job)
     const struct message_item *row = &job->item.row;
 
     if (backup_has(job->backup, HAS_NO_NETWORK) || row_is_comparison(&job->facts) ||
-        may_be_changed(job) || was_held(job))
+        (may_be_changed(job) && !has_awaited_children(job)) || was_held(job))
         return true;
     if (row->holds && row_holds_in_place(&job->old.row))
         return true;

@@ -109,31 +109,37 @@ add_escaped(struct bytes *out, const char *text)
         }
 }
 
-static void
-add_to_batch(struct bytes *body, const char *key)
+void
+batch_delete_add(struct bytes *body, const char *key, const char *tag)
 {
     bytes_add(body, view_of(body->length > 0 ? "" : "<Delete><Quiet>true</Quiet>"));
     bytes_add(body, view_of("<Object><Key>"));
     add_escaped(body, key);
-    bytes_add(body, view_of("</Key></Object>"));
+    bytes_add(body, view_of("</Key>"));
+    if (tag) {
+        bytes_add(body, view_of("<ETag>\""));
+        add_escaped(body, tag);
+        bytes_add(body, view_of("\"</ETag>"));
+    }
+    bytes_add(body, view_of("</Object>"));
 }
 
-static enum outcome
-delete_batch(struct job *job, const char *prefix, struct bytes *body, size_t count)
+enum outcome
+batch_delete_send(struct job *job, const char *tree, struct bytes *body, size_t count)
 {
     struct s3_request *request = s3_next_request(job);
     struct undeleted found = { "", "", "" };
     enum outcome outcome;
 
     bytes_add(body, view_of("</Delete>"));
-    request->tree = prefix;
+    request->tree = tree;
     s3_allow_work_ms(request, count * DELETE_MS_PER_KEY);
     request->success_element = "DeleteResult";
     request->query = query_of("delete", "", (char *) NULL);
     request->body = (struct view){ body->at, body->length };
     outcome = s3_send(job, HTTP_POST, NULL);
     if (outcome != DONE)
-        return is_missing(job, outcome) ? DONE : outcome;
+        return outcome;
     xml_read(s3_response_body(request), on_undeleted, &found);
     if (!*found.first)
         return DONE;
@@ -142,8 +148,8 @@ delete_batch(struct job *job, const char *prefix, struct bytes *body, size_t cou
 }
 
 /* Some services have no batch delete, or want another checksum for it. */
-static bool
-refuses_batches(const struct s3_request *request)
+bool
+batch_delete_is_refused(const struct s3_request *request)
 {
     return request->http.status == 400 || request->http.status == 405 ||
         request->http.status == 501;
@@ -166,11 +172,13 @@ delete_page(struct job *job, const char *prefix, const struct listed_page *page)
 
     for (size_t i = 0; i < page->count; i++)
         if (!deletes_singly && i < LIST_MAX && escaping_fits_xml(page->at[i].key))
-            add_to_batch(&batch, page->at[i].key);
+            batch_delete_add(&batch, page->at[i].key, nullptr);
         else
             singles[count++] = page->at[i].key;
-    outcome = batch.length > 0 ? delete_batch(job, prefix, &batch, page->count - count) : DONE;
-    if (outcome != DONE && refuses_batches(&job->request)) {
+    outcome = batch.length > 0 ? batch_delete_send(job, prefix, &batch, page->count - count) : DONE;
+    if (is_missing(job, outcome))
+        outcome = DONE;
+    if (outcome != DONE && batch_delete_is_refused(&job->request)) {
         job->place->refuses_batches = true;
         outcome = delete_page(job, prefix, page);
     } else if (outcome == DONE) {

@@ -98,13 +98,13 @@ def test_a_fill_and_a_recovery_cost_about_a_request_for_each_file(knarr, meter):
 
 @metered()
 def test_a_renamed_directory_costs_one_copy_for_each_file(knarr, meter):
-    """A directory's removal may come before that of its last file. That attempt costs four more requests."""
+    """The files share their lookups and deletions, but for a few. A directory's removal may take two attempts."""
     make_files(knarr.site.path("tree"), 100)
     knarr.load(knarr.site.path("tree"))
     meter.bill(knarr.start)
     bill = meter.bill(lambda: knarr.site.knarr("mv", "tree", "moved", "--wait")).about("file")
     assert len(bill.of("COPY")) == 100, str(bill)
-    at_most(bill, 4 * 100 + (8 + 4) * 11, "100 files in 11 directories")
+    at_most(bill, 100 + 50 + (4 + 4) * 11, "100 files in 11 directories")
     assert bill.downloaded() == 0
 
 
