@@ -267,6 +267,14 @@ put_may_start_again(const struct knarr *session, const struct knarr_result *resu
         session_may_repeat(session, session->last_id);
 }
 
+uint64_t
+put_bytes_at_once(const struct knarr *session)
+{
+    enum { LOCAL_BYTES = 32 << 20, NETWORK_BYTES = 8 << 20 };
+
+    return view_begins(view_of(session->endpoint), "ipc://") ? LOCAL_BYTES : NETWORK_BYTES;
+}
+
 struct put_hints
 put_offer_file(const struct knarr *session, int fd, uint64_t size)
 {

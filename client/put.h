@@ -47,6 +47,12 @@ struct put_hints {
 struct put_hints put_offer_file(const struct knarr *, int fd, uint64_t size);
 
 /*
+ * Return how many bytes the files may have that are uploaded at once, to share the server's waits
+ * for its disk. This bounds the memory on both sides. Over a network, which may be slow, it is less.
+ */
+uint64_t put_bytes_at_once(const struct knarr *);
+
+/*
  * Call right after knarr_put or put_file. True: the server has stopped before the upload had any
  * effect. If you can read the source again, repeat the call, which then waits for the next server.
  */

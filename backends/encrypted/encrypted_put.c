@@ -145,7 +145,6 @@ encrypted_begin(struct backend *self, struct upload *upload, struct report *repo
 
     draft->inner.change = *change;
     convert_attributes(self, &draft->inner.change, &draft->attributes);
-    convert_placeholder(self, &draft->inner.change, &draft->placeholder);
     draft->converts = change->is_encrypted == self->args.is_plain && !change->placeholder &&
         !encrypted_is_marker(change->path);
     if (draft->converts) {
@@ -212,6 +211,7 @@ encrypted_finish(struct backend *self, struct upload *upload, struct report *rep
     enum outcome outcome = DONE;
 
     draft->inner.place.fiber = upload->place.fiber;
+    convert_placeholder(self, &draft->inner.change, &draft->placeholder);
     if (draft->decryptor)
         outcome = decryptor_end(draft->decryptor, &draft->out, report);
     else if (draft->converts && !draft->encryptor)

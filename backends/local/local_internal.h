@@ -118,6 +118,9 @@ struct backend {
     _Atomic int sync_error;                  /* errno of a failed sync, from any thread */
     uint64_t root_changes, root_synced;      /* count possible new directories in the root */
     size_t syncing_files;                    /* jobs in local_sync_file() */
+    struct durable_change *durable_changes;  /* those of them that sync their own files */
+    struct draft *durable_drafts;            /* the PUTs that will join them */
+    struct waiter *groups;                   /* a lock */
 
     /* Wall times: a sweep deletes the trash from before swept_ns; trash_ns is in the last name. */
     uint64_t swept_ns, trash_ns;
@@ -315,6 +318,8 @@ bool fuse_flush(struct backend *, struct fiber *);
 /* The first step of every change. Sets `is_noop` for a removal that has nothing to remove. */
 enum outcome local_prepare(struct backend *, const struct change *, bool *is_noop, struct report *);
 
+/* Count the durable PUTs that have begun a moment ago, and so will probably want their syncs soon. */
+size_t local_count_ending_soon(const struct backend *);
 enum outcome local_begin(struct backend *, struct upload *, struct report *);
 enum outcome local_write(struct backend *, struct upload *, struct view, struct report *);
 enum outcome local_finish(struct backend *, struct upload *, struct report *);

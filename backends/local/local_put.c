@@ -23,6 +23,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/param.h>
+#include <utlist.h>
 
 enum {
     /*
@@ -32,9 +33,12 @@ enum {
     OWN_TIME_MIN = 64 << 10,
     STEP_BYTES = 8 << 20,   /* of a large file, sent to the disk at once */
     AHEAD_BYTES = 32 << 20, /* that may be on the way to the disk */
+    QUICK_MS = 250,         /* a PUT that has taken longer may go on for hours */
 };
 
 struct draft {
+    struct draft *prev, *next; /* in the handle's durable_drafts; or NULL */
+    uint64_t began_ms;
     struct temporary temporary; /* without a parent: published or dropped */
     struct summing summing;
     struct bytes hashes;     /* that it collects */
@@ -310,6 +314,25 @@ try_sharing(struct backend *self, struct upload *upload, struct report *report)
     return DONE;
 }
 
+size_t
+local_count_ending_soon(const struct backend *self)
+{
+    const uint64_t now_ms = clock_ms();
+    size_t count = 0;
+
+    for (const struct draft *draft = self->durable_drafts; draft; draft = draft->next)
+        count += now_ms - draft->began_ms < QUICK_MS;
+    return count;
+}
+
+static void
+forget_durable(struct backend *self, struct draft *draft)
+{
+    if (draft->prev)
+        DL_DELETE(self->durable_drafts, draft);
+    draft->prev = nullptr;
+}
+
 enum outcome
 local_begin(struct backend *self, struct upload *upload, struct report *report)
 {
@@ -321,6 +344,10 @@ local_begin(struct backend *self, struct upload *upload, struct report *report)
     if (outcome != DONE)
         return outcome;
     draft = upload->draft = memory_new(sizeof *draft);
+    if (change->is_durable) {
+        draft->began_ms = clock_ms();
+        DL_APPEND(self->durable_drafts, draft);
+    }
     if (needs_sums(self, change))
         summing_init(&draft->summing);
     draft->summing.hashes = &draft->hashes;
@@ -408,6 +435,7 @@ local_finish(struct backend *self, struct upload *upload, struct report *report)
 {
     const enum outcome outcome = complete(self, upload, report);
 
+    forget_durable(self, upload->draft);
     notes_add_change(self, &upload->change, outcome);
     if (outcome != DONE || !upload->change.is_durable)
         return outcome;
@@ -422,6 +450,7 @@ local_drop(struct backend *self, struct draft *draft)
         temporary_drop(&draft->temporary);
         notes_drop_removed(self);
     }
+    forget_durable(self, draft);
     slots_close(&draft->slots);
     sharing_close(&draft->sharing);
     summing_fini(&draft->summing);

@@ -4,8 +4,9 @@
  * A syncfs also writes the unwritten data of other programs, and waits for that data. So the handle
  * notes each changed file and directory, and a flush syncs only these. Each sync costs the disk a
  * request. So a flush is one syncfs if the changes come faster than a trickle, or if a note fails.
- * A durable change syncs its file and the directories above at once, unless many others are doing
- * the same: then they share a flush. For a job, a helper thread makes these calls.
+ * A durable change syncs its file and the directories above at once. The changes that end during
+ * that sync form a group, and share the next one; if they are many, they share a flush. For a job,
+ * a helper thread makes these calls.
  *
  * A note is an open descriptor. The descriptor follows a rename. It also keeps the inode in memory:
  * the kernel forgets a failed write when it evicts the inode, and a later fsync would succeed.
@@ -41,6 +42,7 @@ enum {
     DEPTH_MAX = 8,   /* a durable file and its directories; a deeper file costs a flush */
     IN_TURN_MAX = 8, /* syncs that are not worth any threads */
     SYNCS_MAX = 16,  /* of durable files at once; further ones share a flush */
+    GATHER_MS = 50,  /* a group waits at most this long for more members */
 };
 
 struct open_file {
@@ -52,6 +54,14 @@ struct open_file {
 struct syncing {
     struct backend *place;
     struct open_file *files;
+    bool is_group; /* of several durable changes */
+};
+
+/* A durable change that waits for its sync. */
+struct durable_change {
+    struct durable_change *prev, *next;
+    struct open_file *files; /* NULL once a group has taken them */
+    bool is_synced;
 };
 
 /* ---- lists of open files -------------------------------------------------------------------- */
@@ -231,21 +241,32 @@ sync_one(void *context, size_t index)
         self->sync_error = errno;
 }
 
+static void
+write_all_out(const struct syncing *syncing, enum writeout how)
+{
+    for (const struct open_file *file = syncing->files; file; file = file->next)
+        if (S_ISREG(file->found.st_mode) && disk->writeout(file->fd, 0, 0, how) != 0)
+            syncing->place->sync_error = errno;
+}
+
 /*
  * Sync the files; without a list, the file system. Not fdatasync: time, checksums and link count
  * must be durable, too. All writes begin first, so that one commit of the file system covers them.
- * Each sync still flushes the disk's cache, unless they wait at the same time.
+ * Each sync still flushes the disk's cache, unless they wait at the same time. The files of a group
+ * are large, so we let their writes end, too: each would otherwise need a commit of its own.
  */
 static void
 sync_all(void *arg)
 {
     struct syncing *syncing = arg;
-    size_t count = 0;
+    const struct open_file *file;
+    size_t count;
 
-    for (const struct open_file *file = syncing->files; file; file = file->next, count++)
-        if (S_ISREG(file->found.st_mode) && disk->writeout(file->fd, 0, 0, WRITEOUT_START) != 0)
-            syncing->place->sync_error = errno;
-    if (count > IN_TURN_MAX)
+    LL_COUNT(syncing->files, file, count);
+    write_all_out(syncing, WRITEOUT_START);
+    if (syncing->is_group)
+        write_all_out(syncing, WRITEOUT_WAIT);
+    if (count > IN_TURN_MAX || syncing->is_group)
         parallel_for_each(count, sync_one, syncing);
     else
         for (size_t i = 0; i < MAX(count, 1); i++)
@@ -253,10 +274,10 @@ sync_all(void *arg)
 }
 
 static enum outcome
-run_sync(struct backend *self, struct fiber *fiber, struct open_file *take_files,
+run_sync(struct backend *self, struct fiber *fiber, struct open_file *take_files, bool is_group,
     struct report *report)
 {
-    struct syncing syncing = { self, take_files };
+    struct syncing syncing = { self, take_files, is_group };
     bool has_run = true;
 
     if (fiber && self->pool)
@@ -289,7 +310,7 @@ local_flush(struct backend *self, struct fiber *fiber, struct report *report)
         self->notes = NULL;       /* a change during the sync needs the next flush */
         self->lacks_notes = false;
         if (fuse_flush(self, fiber))
-            outcome = run_sync(self, fiber, notes, report);
+            outcome = run_sync(self, fiber, notes, /* is_group: */ false, report);
         else
             outcome = report_cancelled(report);
         if (outcome == DONE)
@@ -309,6 +330,90 @@ add_path(const struct backend *self, struct open_file **files, struct view path)
 
     free(relative);
     return is_added;
+}
+
+/* Move the files to the list, except for those that it has: most changes share their directories. */
+static void
+merge_files(struct open_file **list, struct open_file **take_files)
+{
+    while (*take_files) {
+        struct open_file *file = *take_files, *same = *list;
+
+        while (same && !is_same_file(&same->found, &file->found))
+            same = same->next;
+        if (same) {
+            close_first(take_files);
+        } else {
+            *take_files = file->next;
+            LL_PREPEND(*list, file);
+        }
+    }
+}
+
+/*
+ * Wait until half of the PUTs under way have ended. The other half then keeps the processors busy
+ * while the disk works. A change without such company never waits. False: the job is cancelled.
+ */
+static bool
+gather_group(struct backend *self, struct waiter *waiter)
+{
+    const uint64_t until_ms = clock_ms() + GATHER_MS;
+
+    while (local_count_ending_soon(self) > self->syncing_files && clock_ms() < until_ms)
+        if (!pool_wait(waiter, until_ms))
+            return false;
+    return true;
+}
+
+/* Sync the files of all changes that wait now. One that comes later has kept its files. */
+static enum outcome
+sync_group(struct backend *self, struct fiber *fiber, struct report *report)
+{
+    struct open_file *files = nullptr;
+    size_t count = 0;
+
+    for (struct durable_change *each = self->durable_changes; each; each = each->next) {
+        count += each->files != nullptr;
+        merge_files(&files, &each->files);
+    }
+    const enum outcome outcome = run_sync(self, fiber, files, count > 1, report);
+
+    for (struct durable_change *each = self->durable_changes; each; each = each->next)
+        each->is_synced |= outcome == DONE && !each->files;
+    return outcome;
+}
+
+/*
+ * Sync the files, together with those of the other jobs that wait for the running sync. A change is
+ * done only after a sync that has begun later, and has had its own file and directories. If the job
+ * that took its files was cancelled instead, a flush covers them.
+ *
+ * Test: durable_puts_that_end_together_share_their_syncs, in local_sync_test.c.
+ */
+static enum outcome
+sync_in_turn(struct backend *self, struct fiber *fiber, struct open_file *take_files,
+    struct report *report)
+{
+    struct durable_change change = { .files = take_files };
+    struct waiter waiter = { .pool = self->pool, .fiber = fiber };
+    enum outcome outcome;
+
+    if (!fiber || !self->pool)
+        return run_sync(self, fiber, take_files, /* is_group: */ false, report);
+    DL_APPEND(self->durable_changes, &change);
+    if (self->groups)
+        pool_wake(self->groups); /* it may be gathering */
+    outcome = pool_lock(&self->groups, &waiter) ? DONE : report_cancelled(report);
+    if (outcome == DONE && change.files)
+        outcome = gather_group(self, &waiter) ? sync_group(self, fiber, report)
+                                              : report_cancelled(report);
+    DL_DELETE(self->durable_changes, &change);
+    close_all(&change.files);
+    pool_unlock(&self->groups, &waiter);
+    if (outcome != DONE || change.is_synced)
+        return outcome;
+    notes_give_up(self);
+    return local_flush(self, fiber, report);
 }
 
 /*
@@ -336,7 +441,7 @@ local_sync_file(struct backend *self, struct fiber *fiber, const char *path, str
         notes_add_change(self, &(struct change){ .path = path }, DONE); /* for a slot file */
     }
     self->syncing_files++;
-    outcome = has_all ? run_sync(self, fiber, files, report) : local_flush(self, fiber, report);
+    outcome = has_all ? sync_in_turn(self, fiber, files, report) : local_flush(self, fiber, report);
     self->syncing_files--;
     if (outcome == DONE && has_all)
         self->root_synced = root_changes;

@@ -55,6 +55,7 @@ struct tree_copy {
     const struct knarr_write_options *write_options;
     const struct knarr_read_options *read_options;
     struct batch *batch;                                    /* of an upload */
+    struct tasks *tasks;                                    /* for its large files; or NULL */
     struct downloads *downloads;                            /* of a download */
     enum { TIMES_UNKNOWN, TIMES_STORED, TIMES_LOST } times; /* of directories, on the server */
 };
@@ -149,17 +150,15 @@ put_link_alone(struct tree_copy *self, struct copy_item *item, const char *path,
     end_put(self, item, uri, 0, &result);
 }
 
+/* Upload a file. A task reports in its turn, when the plan's own connection is free. */
 static void
-put_alone(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+put_file_through(struct tree_copy *self, struct knarr *knarr, struct copy_item *item,
+    const char *path, const char *uri)
 {
     struct knarr_write_options write_options = *self->write_options;
     struct knarr_result result;
     struct local_source source;
 
-    if (item->is_link) {
-        put_link_alone(self, item, path, uri);
-        return;
-    }
     if (!source_open_in_tree(&source, copy_tree_file(self->plan, path))) {
         copy_report_errno(self->plan, path, "read");
         count_file(self, false);
@@ -169,10 +168,47 @@ put_alone(struct tree_copy *self, struct copy_item *item, const char *path, cons
     source.frontend = self->plan->frontend;
     source.is_cancelled = self->plan->is_cancelled;
     source.terms = item->terms;
-    (item->has_grown ? source_put_grown : source_put)(&source, self->plan->knarr, uri,
-        &write_options, &result);
+    (item->has_grown ? source_put_grown : source_put)(&source, knarr, uri, &write_options, &result);
     source_close(&source);
-    end_put(self, item, uri, source.stamp, &result);
+    tasks_await_turn(self->tasks);
+    if (self->plan->is_aborted && result.outcome != KNARR_DONE)
+        knarr_result_clear(&result);
+    else
+        end_put(self, item, uri, source.stamp, &result);
+}
+
+static void
+put_alone(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
+{
+    if (item->is_link)
+        put_link_alone(self, item, path, uri);
+    else
+        put_file_through(self, self->plan->knarr, item, path, uri);
+}
+
+static void
+put_in_task(void *take_upload, struct knarr *knarr, struct knarr *)
+{
+    AUTO_FREE struct upload *upload = take_upload;
+    const struct copy_plan *plan = upload->copy->plan;
+    AUTO_FREE char *path = copy_path(plan, upload->item);
+    AUTO_FREE char *uri = copy_uri(plan, upload->item);
+
+    if (!plan->is_aborted)
+        put_file_through(upload->copy, knarr, upload->item, path, uri);
+}
+
+/* Let a large file travel beside others, so that their stages share the server's syncs. */
+static void
+add_large_file(struct tree_copy *self, struct copy_item *item, const char *uri)
+{
+    const struct upload upload = { self, item, "" };
+
+    if (!self->tasks) {
+        self->tasks = tasks_new(self->plan->knarr, nullptr);
+        tasks_set_flight(self->tasks, put_bytes_at_once(self->plan->knarr));
+    }
+    tasks_add(self->tasks, uri, item->size, put_in_task, memory_copy(&upload, sizeof upload));
 }
 
 static void
@@ -260,7 +296,9 @@ add_link(struct tree_copy *self, struct copy_item *item, const char *uri)
 static void
 put_entry(struct tree_copy *self, struct copy_item *item, const char *path, const char *uri)
 {
-    if (!(item->is_link ? add_link(self, item, uri) : add_file(self, item, path, uri)))
+    if (item->size > BATCH_FILE_BYTES && self->plan->items.count > 1)
+        add_large_file(self, item, uri);
+    else if (!(item->is_link ? add_link(self, item, uri) : add_file(self, item, path, uri)))
         put_alone(self, item, path, uri);
 }
 
@@ -340,6 +378,9 @@ put_batch(struct tree_copy *self)
     if (self->plan->is_aborted)
         batch_cancel(self->batch);
     batch_run(self->batch);
+    if (self->tasks)
+        tasks_run(self->tasks);
+    tasks_free(&self->tasks);
 }
 
 static bool

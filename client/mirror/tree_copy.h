@@ -8,8 +8,8 @@
  *     plan (copy_plan.h) ──▶ directories and files ──▶ modes and times of directories
  *
  * Directories, links, modes and files of up to 1 MiB travel in batches (client/batch.h), so that they
- * share their waits for a disk.  A larger file travels alone.  So does an entry that has failed in a
- * batch for a reason that may pass, such as a restart of the server.
+ * share their waits for a disk.  Larger files travel side by side (client/tree/tasks.h).  An entry
+ * goes again alone if it has failed in a batch for a reason that may pass, such as a restart.
  *
  * Files that only the target has stay there.  After a failed file, the next file follows, unless
  * the server is gone.  The plan gets the errors and the number of copied files.

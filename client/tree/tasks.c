@@ -51,6 +51,7 @@ struct tasks {
     struct task all[TASKS_MAX], *running;
     size_t count, count_max;
     uint64_t bytes, flying_bytes; /* of all tasks; of those that are using a channel */
+    uint64_t flying_bytes_max;
     struct channel channels[CHANNELS_MAX];
     size_t channel_count, channels_max, used_channels;
     bool is_connecting;
@@ -130,7 +131,7 @@ may_add_channel(const struct tasks *self)
 static bool
 has_room_for(const struct tasks *self, const struct task *task)
 {
-    return self->used_channels == 0 || self->flying_bytes + task->bytes <= FLIGHT_BYTES;
+    return self->used_channels == 0 || self->flying_bytes + task->bytes <= self->flying_bytes_max;
 }
 
 static bool
@@ -367,8 +368,15 @@ tasks_new(struct knarr *reader, struct knarr *writer)
     self->count_max = local_files_at_once(TASKS_MAX);
     self->channels[self->channel_count++] = (struct channel){ reader, writer, NULL };
     self->channels_max = count_channels(self);
+    self->flying_bytes_max = FLIGHT_BYTES;
     self->sync = shared_sync_new();
     return self;
+}
+
+void
+tasks_set_flight(struct tasks *self, uint64_t bytes)
+{
+    self->flying_bytes_max = bytes;
 }
 
 void

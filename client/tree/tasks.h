@@ -3,7 +3,7 @@
 
 /*
  * tasks - works on many files at once, although the code for each file is an ordinary sequence of
- * calls that wait. `restore` and `get -r` use it.
+ * calls that wait. `restore`, `get -r` and `put -r` use it.
  *
  * Each task has a fiber (base/system/fiber.h), and borrows connections to the server. Whenever it
  * has to wait, another task goes on. All of them run in the caller's thread, and so need no locks.
@@ -25,6 +25,8 @@ typedef void task_run(void *arg, struct knarr *reader, struct knarr *writer);
 /* The tasks use these connections, and open more of the same kind. `writer` may be NULL. */
 struct tasks *tasks_new(struct knarr *reader, struct knarr *writer);
 void tasks_free(struct tasks **); /* after the last tasks_run() */
+/* Set how many bytes the tasks may have that use the connections at once. */
+void tasks_set_flight(struct tasks *, uint64_t bytes);
 
 /*
  * Add a task for a path, which will read or write about so many bytes. A full batch runs first. Add

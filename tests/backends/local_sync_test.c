@@ -185,6 +185,39 @@ many_durable_changes_share_their_syncs(void)
     end();
 }
 
+static struct change *
+start_stages(size_t count)
+{
+    static struct change stages[8];
+    static char paths[8][16];
+
+    for (size_t i = 0; i < count; i++) {
+        snprintf(paths[i], sizeof paths[i], "/d/%zu", i);
+        stages[i] = stage;
+        stages[i].path = paths[i];
+        fiber_start(&jobs, job, NULL, &stages[i]);
+    }
+    return &stage;
+}
+
+/* The first syncs itself, /d and the root. The others came too late for that, and share /d and the root. */
+static void
+durable_puts_that_end_together_share_their_syncs(void)
+{
+    begin("");
+    check(run(start_stages(8)) == 9);
+    check(fault_count("sync") == 3 + 8 + 2 && fault_count("syncfs") == 0);
+    end();
+}
+
+static void
+a_failed_sync_fails_its_whole_group(void)
+{
+    begin("call=sync when=5 do=EIO");
+    check(run(start_stages(8)) == 1);
+    end();
+}
+
 static void
 a_file_that_cannot_stay_open_costs_a_syncfs(void)
 {
@@ -300,6 +333,9 @@ static const struct test tests[] = {
     { "those who wait for a flush share the next one",
         those_who_wait_for_a_flush_share_the_next_one },
     { "many durable changes share their syncs", many_durable_changes_share_their_syncs },
+    { "durable PUTs that end together share their syncs",
+        durable_puts_that_end_together_share_their_syncs },
+    { "a failed sync fails its whole group", a_failed_sync_fails_its_whole_group },
     { "many changes share one syncfs", many_changes_share_one_syncfs },
     { "a file that cannot stay open costs a syncfs", a_file_that_cannot_stay_open_costs_a_syncfs },
     { "a failed sync of one file fails every later flush",

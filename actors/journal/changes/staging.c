@@ -448,22 +448,24 @@ allow_placeholder(struct journal *journal, const char *path, uint64_t size, uint
     return feed_holders(journal, &row) != 0 ? DONE : RETRY;
 }
 
+/* The PUT begins before the bytes, so that the stages that end earlier can wait to share its sync. */
 static enum outcome
 write_placeholder(struct staging *self, struct report *report)
 {
-    struct change change = self->upload.change;
+    struct placeholder placeholder = {};
+    struct upload upload = { .change = self->upload.change };
     uint8_t hash[CONTENT_HASH_BYTES];
-    struct placeholder placeholder;
 
     close_clone(self);
+    upload.change.placeholder = &placeholder;
+    upload.change.size = upload.change.expected = 0;
+    upload.change.clone_fd = NULL;
+    upload_start(&upload, self->place);
     if (copy_pieces(self, report) != DONE || !goes_on(self))
-        return report_cancelled(report);
+        return upload_end(&upload, report_cancelled(report), report);
     content_hash_result(self->hash, hash);
     placeholder = placeholder_of(self->size, content_hash_view(hash));
-    change.placeholder = &placeholder;
-    change.size = change.expected = 0;
-    change.clone_fd = NULL;
-    return blocking_change(self->place, &change, "", report);
+    return upload_end(&upload, DONE, report);
 }
 
 /* The watcher has counted on a placeholder, so only we can keep its reserve. */

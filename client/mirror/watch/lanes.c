@@ -1,5 +1,8 @@
 /*
  * lanes - the threads that upload large files and databases, so that the watcher need not wait for them.
+ *
+ * The first lanes take files of any size. The others let files of a few MiB share the server's waits
+ * for its disk, and work only while all files under way fit into one budget.
  */
 
 #include "base/memory.h"
@@ -8,11 +11,17 @@
 #include "base/system/thread.h"
 #include "client/mirror/tree_copy.h"
 #include "client/mirror/watch/watcher.h"
+#include "client/put.h"
+#include "client/session.h"
 
 #include <fcntl.h>
 #include <sys/param.h>
 
-enum { URGENT_BYTES = 64 << 20 };
+enum {
+    URGENT_BYTES = 64 << 20,
+    MAIN_LANES = 3,
+    CLIENTS_PART = 16, /* of the server's connections, as in client/tree/tasks.c */
+};
 
 struct watch_job *
 lanes_queue(struct watcher *self, const struct copy_item *item, enum priority priority)
@@ -96,6 +105,7 @@ lane_begin(struct watcher *self, struct lane *lane, const struct watch_job *job,
         .wakeup = self->wakeup,
         .args = self->args,
         .path = path,
+        .bytes = (uint64_t) found.st_size,
         .stamp = local_stamp(&found),
         .plan = { .frontend = self->plan.frontend,
             .keeps_errors = true,
@@ -170,6 +180,25 @@ lane_end(struct watcher *self, struct lane *lane)
     lane->path = NULL;
 }
 
+static bool
+may_take(const struct watcher *self, const struct lane *lane, const struct watch_job *job)
+{
+    const uint64_t number = (uint64_t) (lane - self->lanes);
+    const struct knarr *knarr = self->plan.knarr;
+    struct stat found = { .st_size = 0 };
+
+    if (number < MAIN_LANES)
+        return true;
+    if (job->is_database || !knarr || number >= knarr->clients_max / CLIENTS_PART)
+        return false;
+    nofollow_stat(self->plan.top_fd, job->path, &found);
+    uint64_t bytes = (uint64_t) found.st_size;
+
+    for (const struct lane *other = self->lanes; other < self->lanes + LANES; other++)
+        bytes += other->path ? other->bytes : 0;
+    return bytes <= put_bytes_at_once(knarr);
+}
+
 /*
  * Collect the finished lanes, and start waiting files.  The first lane stays free for urgent files
  * of a moderate size.
@@ -178,15 +207,18 @@ void
 lanes_step(struct watcher *self)
 {
     wakeup_clear(self->wakeup);
-    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++)
         if (lane->path && lane->is_done)
             lane_end(self, lane);
+    for (struct lane *lane = self->lanes; lane < self->lanes + LANES; lane++) {
         for (enum priority priority = URGENT;
              priority < (lane == self->lanes ? BACKGROUND : PRIORITIES); priority++)
             for (struct watch_job **queue = &self->large[priority]; *queue && !lane->path;
                  job_drop(queue, *queue))
                 if (!watch_reaches(self, (*queue)->path))
                     protection_pass_to_parent(self, (*queue)->path);
+                else if (!may_take(self, lane, *queue))
+                    return;
                 else if (!must_wait(self, *queue))
                     lane_begin(self, lane, *queue, priority);
     }
