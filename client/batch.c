@@ -21,6 +21,8 @@
 #include <assert.h>
 
 enum { ASSEMBLIES_AT_ONCE = 48 }; /* fewer than the uploads that a connection may have */
+/* The average size of a request in a batch of small files. Their few larger ones cost little. */
+enum { SMALL_BYTES = 64 << 10 };
 
 struct entry {
     struct message request;
@@ -83,6 +85,8 @@ send_request(struct batch *self, size_t i)
     self->sent[self->open_count++] = i;
     if (entry->request.tag != WRITE && entry->request.tag != ASSEMBLE)
         return session_send_message(self->session, &entry->request, NULL, &self->report);
+    if (entry->request.tag == WRITE)
+        entry->request.write.is_batched = self->bytes <= self->count * SMALL_BYTES;
     body_share(&body, &entry->body);
     return session_send_message(self->session, &entry->request, &body, &self->report);
 }

@@ -170,6 +170,24 @@ begin_patch(struct request *r)
     change_lock(r);
 }
 
+/*
+ * Return true if a whole file goes into the log. In a batch, a larger one does so, too, because a
+ * stage would make all the others wait for further syncs. But only a stage can share the blocks of
+ * the client's file, or be a placeholder.
+ */
+static bool
+goes_into_log(const struct request *r, const struct message_write *m)
+{
+    enum { BATCHED_FACTOR = 16 }; /* of journal_body_bytes */
+    const struct conf *conf = r->router->conf;
+    const bool needs_stage = r->upload.clone > 0 || r->change.is_served;
+
+    return is_small(r, m->size) ||
+        (m->is_batched && !needs_stage &&
+            m->size <= BATCHED_FACTOR * conf->settings.journal_body_bytes &&
+            m->size <= conf->settings.journal_segment_bytes / 2);
+}
+
 void
 on_write(void *arg, struct envelope *envelope)
 {
@@ -202,7 +220,7 @@ on_write(void *arg, struct envelope *envelope)
         return;
     if (r->change.how == APPEND || r->change.how == AT_OFFSET)
         begin_patch(r);
-    else if (body_view(&r->body).length == r->change.size && is_small(r, r->change.size))
+    else if (body_view(&r->body).length == r->change.size && goes_into_log(r, m))
         change_lock(r);
     else
         begin_large(r);

@@ -40,6 +40,8 @@ enum {
     UNAWAITED_MAX = 16, /* rows in a group; a round serves more rows better, and skips versions */
     LOGGED_ITEMS_BYTES_MAX = INTAKE_RESERVE_BYTES / 2, /* the rest: new rows, a compaction */
     ITEM_BYTES = 512, /* in the log, without its path and its attributes */
+    BATCH_ITEMS = 64, /* so many at once are a batch, and the next one is probably on its way */
+    BATCH_DELAYS = 4, /* how many flush_delay_ms we then wait for it */
     FIRST_ROUNDS = 3, /* a session that fails within these rounds does not reset the backoff */
 };
 
@@ -522,9 +524,10 @@ static uint64_t
 round_due_ms(const struct backup *self)
 {
     const struct rounds *rounds = &self->rounds;
+    const uint64_t delays = rounds->waiting >= BATCH_ITEMS ? BATCH_DELAYS : 1;
 
     if (rounds->waiting > 0)
-        return MIN(rounds->wanted_ms + self->tune.flush_delay_ms, rounds->latest_ms);
+        return MIN(rounds->wanted_ms + delays * self->tune.flush_delay_ms, rounds->latest_ms);
     if (!backup_has_logged_changes(self))
         return segment_due_ms(self);
     /* A scan waits for this work, and the work waits for an empty log. */

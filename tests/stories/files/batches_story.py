@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import signal
 import subprocess
 
 import pytest
@@ -104,6 +105,43 @@ def test_put_sends_each_kind_of_change_in_batches(site, changes):
         change(site)
         with few_commits(site, change):
             site.knarr("put", "-r", "source", URI)
+
+
+PHOTOS = NAMES[:24]
+
+
+@pytest.mark.parametrize("way", ["put", "watcher"])
+def test_photos_share_the_syncs_of_their_stages(site, way):
+    slow_down(site, "fsync,fdatasync", COMMIT_MS)
+    watcher = watch_by_hand(site) if way == "watcher" else serve(site)
+    with suspended([watcher] if way == "watcher" else []):
+        make(site, {name: os.urandom(1100 << 10) for name in PHOTOS})
+    if way == "put":
+        site.knarr("put", "-r", "source", URI)
+    site.in_sync()
+    same(tree(on(site, "primary")), tree(source(site)))
+    groups = len(re.findall(rb"fsync\(\d+<[^>]*/\.knarr-stage>", content_of(site.path("server-calls"))))
+    assert 0 < groups <= len(PHOTOS) // 2, groups
+
+
+def test_a_few_documents_among_small_files_need_no_stage_and_survive_a_crash(site):
+    slow_down(site, "fsync", 0)
+    make(site, {name: os.urandom(DOCUMENT * 4 if name < "03" else 100) for name in NAMES})
+    serve(site, knarr={"checkpoint_interval_ms": 3600000})
+    site.in_sync()
+    site.kill_and_restart()  # the first pass of a backup ends with a checkpoint
+    site.knarr("put", "-r", "source", URI)
+    same(server_calls(site, "data/viking/.knarr-stage"), 0)
+    with open(source(site, "00"), "ab") as file:
+        file.write(b"one more line")
+    site.knarr("put", "-r", "source", URI)
+    site.stop(signal.SIGKILL)
+    for name in NAMES[:3]:
+        os.remove(on(site, "primary", name))  # as a power cut may
+    site.wrapper = []
+    site.start()
+    site.in_sync()
+    same(tree(on(site, "primary")), tree(source(site)))
 
 
 def test_documents_that_have_grown_send_only_their_new_bytes(site):
