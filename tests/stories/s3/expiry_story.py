@@ -6,10 +6,12 @@ import signal
 import pytest
 
 from support import backup, has, until
+from support.calls import server_calls, slow_down
 from support.clocks import fake_clock_environment, set_clock
 from support.processes import children, send
 from support.recovery import stop_and_lose_workspace
 from support.s3_api import ALL, ENCRYPTED, LIFECYCLE, Client, after, configure, lifecycle, rule
+from support.trees import make
 
 TAGS = b"<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
 LARGE = bytes(100_000)  # whose tags change without a new file
@@ -161,6 +163,20 @@ def test_an_object_that_is_stored_again_during_a_sweep_stays(site):
         send(signal.SIGCONT, gateways)
     until(lambda: "expired bucket=photos" in site.logged(), "the sweep ends")
     assert bucket.keys() == ["files/999"]
+
+
+@pytest.mark.slow
+def test_a_sweep_shares_its_waits_for_the_disk(site):
+    slow_down(site, milliseconds=50)
+    bucket = Bucket(site)
+    make(site, {"%d/a" % i: b"text" for i in range(100)})
+    site.knarr("put", "-r", "source", "s3://photos")
+    bucket.wait(1)
+    before = server_calls(site, "data/.knarr/journal")
+    bucket.set_rules(rule("", 1))
+    until(lambda: "expired bucket=photos" in site.logged(), "the sweep ends")
+    assert server_calls(site, "data/.knarr/journal") - before <= 40
+    assert site.knarr("ls", "s3://photos") == ""
 
 
 def test_rules_end_with_the_directory(site):
