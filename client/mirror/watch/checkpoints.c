@@ -315,9 +315,12 @@ checkpoints_confirm_files(struct watcher *self, const char *directory, uint64_t 
 void
 checkpoints_finish(struct watcher *self)
 {
+    const uint64_t until_ms = clock_ms() + FINISH_MS;
+
+    locked_finish(self, until_ms);
     for (const struct watch_job *job = self->locks.stamps; job; job = job->hh.next)
         stamps_note_file(self, job->path);
-    stamps_sum_files(self, clock_ms() + FINISH_MS);
+    stamps_sum_files(self, until_ms);
     for (const struct watch_job *job = self->locks.encrypted; job; job = job->hh.next)
         if (job->is_followed && job->stamp != 0 && !locked_hides_entries(self, job->path))
             checkpoints_confirm_files(self, job->path, job->files_digest);

@@ -229,6 +229,30 @@ locked_step(struct watcher *self)
     return locks->encrypted ? locks->look_ms : UINT64_MAX;
 }
 
+static bool
+has_followed_lock(const struct watcher *self)
+{
+    const struct watch_job *job = self->locks.locked;
+
+    while (job && !job->is_followed)
+        job = job->hh.next;
+    return job;
+}
+
+/* Test: a_new_hard_link_raises_no_problem_after_the_logout_and_a_boot[True]. */
+void
+locked_finish(struct watcher *self, uint64_t until_ms)
+{
+    for (struct watch_job *job = self->locks.encrypted, *next; job; job = next) {
+        next = job->hh.next;
+        if (job->is_followed)
+            follow(self, job);
+    }
+    while (has_followed_lock(self) && !self->plan.is_aborted && clock_ms() < until_ms &&
+        audit_step(self))
+        ;
+}
+
 char *
 locked_find_top(struct watcher *self)
 {

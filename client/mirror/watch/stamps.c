@@ -12,7 +12,7 @@
  * directory after its listing, and after an event only for a checkpoint. The sum may include a change that
  * we have not heard of yet, because its ctime is after that checkpoint. Another hard link changes a file's
  * ctime without an event, so the sum is taken anew whenever we cease to follow: at a stop
- * (checkpoints_finish()), and after a locking (audit.c).
+ * (checkpoints_finish()), and after a locking (audit.c), even one just before the stop.
  *
  * Mounts have no part in the digests, and neither have the directories that they cover.
  *

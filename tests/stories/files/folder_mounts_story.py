@@ -363,7 +363,8 @@ def test_a_change_through_another_hard_link_is_a_problem_in_a_locked_home(site, 
         expect(site, "folder_locked" if change == "nothing" else "folder_failing", URI, site.path("source/ann") + " is locked")
 
 
-def test_a_new_hard_link_raises_no_problem_after_the_logout_and_a_boot(site):
+@pytest.mark.parametrize("stops_at_once", [False, True])  # as in a shutdown
+def test_a_new_hard_link_raises_no_problem_after_the_logout_and_a_boot(site, stops_at_once):
     with encrypted_home(site) as home:
         watching(site, {**HOME, "ann/.cache/old": b"c"}, exclude=[".cache"])
         os.link(site.path("source/ann/thesis/1"), site.path("source/ann/.cache/link"))
@@ -372,7 +373,8 @@ def test_a_new_hard_link_raises_no_problem_after_the_logout_and_a_boot(site):
             until(lambda: os.path.exists(on(site, "b1", name)), "the file is sent")  # noqa: B023
         site.knarr("status")
         home.lock()
-        expect(site, "folder_locked", URI)
+        if not stops_at_once:
+            expect(site, "folder_locked", URI)
         with stopped(site):
             pass
         site.knarr("wait")
