@@ -16,6 +16,7 @@ const orders = {
 let entries = [], order = "name", direction = 1, query = "", showsDeleted = false;
 let watched = []; /* the URIs of the watched folders; only their watchers may change them */
 let lastRequest = 0; /* only the answer to the last request counts */
+let hasFailed = false;
 let shownBuckets; /* unchanged rows stay, and keep the focus */
 let uploads = Promise.resolve(); /* one after the other, because each may open a dialog */
 
@@ -133,12 +134,19 @@ export async function show() {
 
     if (request !== lastRequest)
         return;
+    hasFailed = isClosed === false;
     entries = found.map((entry) => ({ ...entry, isWatched: isWatched(entry.uri) }));
     byId("files").hidden = false;
     byId("tools").hidden = byId("search").hidden = Boolean(isClosed);
     byId("upload").hidden = byId("new-folder").hidden = !isWritable(uri) || Boolean(isClosed);
     showRows();
     setText("files-note", isWatched(uri) ? `This is the copy of a watched folder, so make your changes in that folder. ${note}` : note);
+}
+
+/* Called at each poll. Repeat a listing that has failed. */
+export function refresh() {
+    if (hasFailed)
+        show();
 }
 
 /* ---- buckets --------------------------------------------------------------------------------- */
