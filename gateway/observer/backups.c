@@ -213,6 +213,9 @@ observer_backups(struct request *request)
     json_object_set_new(all, "primary_scanned_s",
         json_integer((json_int_t) view->primary_status.scanned_s));
     json_object_set_new(all, "command", command_json(request->identity.role));
+    json_object_set_new(all, "caller",
+        json_pack("{s:b, s:b}", "may_write", request->identity.role >= ROLE_USER, "is_admin",
+            request->identity.role >= ROLE_ADMIN));
     if (request->identity.role >= ROLE_ADMIN)
         json_object_set_new(all, "admin", admin_json(request->gateway->conf, view));
     monitor_unlock(request->gateway->monitor);

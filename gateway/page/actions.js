@@ -2,7 +2,7 @@
 
 import { backupName, keptMonths, knarr, versionedBackups } from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
-import { fetchRaw, fetchResult, headers, HttpError, key, reason } from "./server.js";
+import { fetchRaw, fetchResult, key } from "./server.js";
 import { first, folderOf, inside, nameOf, webdavOf } from "./uris.js";
 import { bytes, count, fullTime, make, showToast, versionTime } from "./words.js";
 
@@ -129,7 +129,7 @@ export async function restoreFolder({ uri, isWatched }) {
         } });
 }
 
-/* ---- download and upload ---------------------------------------------------------------------- */
+/* ---- download --------------------------------------------------------------------------------- */
 
 /* Save a file. With a key, the page uses fetch(), because a link cannot send the key. */
 async function save(route, query) {
@@ -144,43 +144,4 @@ export async function download(event, uri) {
         return;
     event.preventDefault();
     await save("api/v1/content/download", { uri }).catch((error) => showToast(`${nameOf(uri)} was not downloaded: ${error.message}`));
-}
-
-/* Upload with XMLHttpRequest, because fetch() reports no progress. */
-function send(uri, file, progress, replaces) {
-    return new Promise((done, failed) => {
-        const request = new XMLHttpRequest();
-
-        request.open("PUT", webdavOf(uri));
-        for (const [name, value] of Object.entries(headers()))
-            request.setRequestHeader(name, value);
-        if (!replaces)
-            request.setRequestHeader("If-None-Match", "*");
-        request.upload.onprogress = (event) => { progress.value = event.loaded / (event.total || 1); };
-        request.onload = () => (request.status < 300 ? done() : failed(new HttpError(request.status, reason(request.status, request.responseText))));
-        request.onerror = () => failed(new Error("the connection was lost"));
-        request.send(file);
-    });
-}
-
-const mayReplace = (name) => open(`Replace ${name}?`,
-    [text("The folder already has a file with this name. The upload replaces the file here and on all backups.")],
-    { verb: "Replace", isDanger: true });
-
-/* Upload a file. False: the user keeps the existing file.
-   The list may be old or incomplete, so the server checks, too. */
-export async function store(uri, file, progress, isListed) {
-    try {
-        if (!isListed) {
-            await send(uri, file, progress, false);
-            return true;
-        }
-    } catch (error) {
-        if (error.status !== 412)
-            throw error;
-    }
-    if (!await mayReplace(file.name))
-        return false;
-    await send(uri, file, progress, true);
-    return true;
 }

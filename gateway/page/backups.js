@@ -5,7 +5,10 @@ import { ago, byId, bytes, count, duration, fill, icon, make, numberFormat, setT
 const copying = ["filling", "syncing", "behind"];
 const failuresShown = 8;
 const kinds = { local: "disk", s3: "bucket", remote: "worker" };
-let shown = [], statusCommand = "knarr status";
+let shown = [], statusCommand = "knarr status", rights = { may_write: false, is_admin: false };
+
+/* Return what the key of this tab may do. */
+export const caller = () => rights;
 
 /* Return a command as the operator must type it, for example with sudo. */
 export const knarr = (words) => statusCommand.replace("knarr status", () => `knarr ${words}`);
@@ -194,7 +197,7 @@ export function headline(tone, word, title, detail) {
 }
 
 export function show(state, faults) {
-    ({ backups: shown, command: statusCommand } = state);
+    ({ backups: shown, command: statusCommand, caller: rights } = state);
     const [tone, title, detail] = summary(state), { admin } = state;
     const list = state.is_up ? state.health.items.map((item) => healthItem(item, faults)) : [];
 

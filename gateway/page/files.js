@@ -3,8 +3,9 @@
 import * as actions from "./actions.js";
 import { knarr } from "./backups.js";
 import { fetchResult } from "./server.js";
-import { addressOf, buckets, currentFolder, first, folderOf, inside, nameOf, rootOf, top } from "./uris.js";
-import { byId, bytes, count, fileTime, icon, make, numberFormat, setText, showToast } from "./words.js";
+import * as uploads from "./uploads.js";
+import { addressOf, buckets, currentFolder, first, folderOf, nameOf, rootOf, top } from "./uris.js";
+import { byId, bytes, count, fileTime, icon, make, numberFormat, setText } from "./words.js";
 
 const maxEntries = 1000;
 const collator = new Intl.Collator([], { numeric: true });
@@ -18,7 +19,6 @@ let watched = []; /* the URIs of the watched folders; only their watchers may ch
 let lastRequest = 0; /* only the answer to the last request counts */
 let hasFailed = false;
 let shownBuckets; /* unchanged rows stay, and keep the focus */
-let uploads = Promise.resolve(); /* one after the other, because each may open a dialog */
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
@@ -171,43 +171,12 @@ export async function showBuckets() {
 
 /* ---- uploads, and the controls --------------------------------------------------------------- */
 
-async function uploadInto(folder, files) {
-    for (const file of files) {
-        const progress = make("progress", { value: 0, max: 1, "aria-label": `Upload of ${file.name}` });
-        const line = make("li", {}, make("span", {}, file.name), progress);
-
-        byId("transfers").append(line);
-        try {
-            const uri = inside(folder, file.name);
-            const isStored = await actions.store(uri, file, progress, entries.some((entry) => entry.uri === uri && !entry.isDeleted));
-
-            showToast(isStored ? `${file.name} is uploaded` : `${file.name} is unchanged`);
-        } catch (error) {
-            showToast(`${file.name} was not uploaded: ${error.message}`);
-        }
-        line.remove();
-        await show();
-    }
-}
-
-function upload(files) {
-    const folder = currentFolder();
-
-    uploads = uploads.then(() => uploadInto(folder, files));
-}
-
-byId("upload-files").addEventListener("change", (event) => {
-    upload([...event.target.files]);
-    event.target.value = "";
+uploads.setUp({
+    folder: currentFolder,
+    mayUpload: () => !byId("upload").hidden,
+    isListed: (uri) => entries.some((entry) => entry.uri === uri && !entry.isDeleted),
+    onChange: show,
 });
-
-for (const [name, isOver] of [["dragover", true], ["dragleave", false], ["drop", false]])
-    byId("files").addEventListener(name, (event) => {
-        event.preventDefault();
-        byId("files").classList.toggle("drop", isOver && !byId("upload").hidden);
-        if (name === "drop" && !byId("upload").hidden)
-            upload([...event.dataTransfer.files]);
-    });
 
 for (const name in orders)
     byId(`by-${name}`).addEventListener("click", () => {

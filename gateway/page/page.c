@@ -35,6 +35,9 @@ static const unsigned char actions_js[] = {
 static const unsigned char dialog_js[] = {
 #embed "dialog.js"
 };
+static const unsigned char uploads_js[] = {
+#embed "uploads.js"
+};
 static const unsigned char uris_js[] = {
 #embed "uris.js"
 };
@@ -59,6 +62,7 @@ static const struct {
     { "server.js", script, server_js, sizeof server_js },
     { "actions.js", script, actions_js, sizeof actions_js },
     { "dialog.js", script, dialog_js, sizeof dialog_js },
+    { "uploads.js", script, uploads_js, sizeof uploads_js },
     { "uris.js", script, uris_js, sizeof uris_js },
     { "words.js", script, words_js, sizeof words_js },
 };

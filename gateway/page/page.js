@@ -66,6 +66,8 @@ async function refresh() {
         await files.findWatched();
     if (!isOpen)
         files.show();
+    else
+        files.refresh();
     if (!isOpen || isDue)
         files.showBuckets();
     isOpen = true;
