@@ -44,6 +44,8 @@ struct batch {
     struct entry *entries;
     size_t count, capacity;
     size_t bytes, handovers, assemblies;
+    atomic_size_t *sum; /* that includes `bytes`; or NULL */
+    size_t sum_max;
     struct span span;            /* of this round */
     size_t sent[BATCH_REQUESTS]; /* the index of the entry for each request of this round */
     size_t open_count, answered_count;
@@ -69,6 +71,14 @@ batch_free(struct batch **batch)
     free((*batch)->entries);
     free(*batch);
     *batch = NULL;
+}
+
+void
+batch_share_memory(struct batch *self, atomic_size_t *sum, size_t sum_max)
+{
+    assert(self->count == 0);
+    self->sum = sum;
+    self->sum_max = sum_max;
 }
 
 /* ---- a round --------------------------------------------------------------------------------- */
@@ -253,6 +263,8 @@ end_entries(struct batch *self, enum outcome outcome)
         free(entry->attributes);
         free(entry->from);
     }
+    if (self->sum)
+        *self->sum -= self->bytes;
     self->count = self->answered_count = self->bytes = self->handovers = self->assemblies = 0;
 }
 
@@ -320,10 +332,12 @@ static struct entry *
 add_entry(struct batch *self, const struct message *request, struct body *take_body, size_t bytes,
     batch_ended *ended, void *context)
 {
+    const bool is_tight = self->sum && *self->sum >= self->sum_max;
     struct entry *entry;
     struct view *attributes;
 
-    if (self->count == BATCH_REQUESTS || self->bytes + bytes > BATCH_BYTES)
+    if (self->count == BATCH_REQUESTS ||
+        self->bytes + bytes > (is_tight ? BATCH_FILE_BYTES : BATCH_BYTES))
         batch_run(self);
     if (self->count == self->capacity) {
         self->capacity = self->capacity ? 2 * self->capacity : 4;
@@ -341,6 +355,8 @@ add_entry(struct batch *self, const struct message *request, struct body *take_b
     else
         body_init(&entry->body);
     self->bytes += bytes;
+    if (self->sum)
+        *self->sum += bytes;
     return entry;
 }
 

@@ -19,6 +19,8 @@
 
 #include "client/result.h"
 
+#include <stdatomic.h>
+
 enum {
     BATCH_REQUESTS = KNARR_BATCH_FILES,
     BATCH_FILE_BYTES = 1 << 20, /* of a WRITE or a READ: what fits into one message */
@@ -40,6 +42,11 @@ typedef void batch_ended(void *context, struct batch_answer *);
 /* `waits`: as in the write options of the changes. */
 struct batch *batch_new(struct knarr *, bool waits);
 void batch_free(struct batch **); /* it must be empty */
+/*
+ * Let an empty batch count its bytes in a sum that other threads share. From `sum_max` on, the batch is
+ * full at BATCH_FILE_BYTES.
+ */
+void batch_share_memory(struct batch *, atomic_size_t *sum, size_t sum_max);
 
 /*
  * Add a READ, a WRITE with its whole content, a MAKE, a DELETE, a DELETE_EMPTY, a MOVE or a MODE

@@ -13,6 +13,7 @@
 #include "gateway/api/api.h"
 #include "gateway/api/system.h"
 #include "gateway/api/tags.h"
+#include "gateway/core/context.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/wait.h"
@@ -399,7 +400,8 @@ decides(const struct operation *operation, const struct operation *next, size_t 
 static bool
 write_in_order(struct request *request, struct operations *all, struct operation **ordered)
 {
-    struct writing self = { request, all, .batch = batch_new(request->knarr, false) };
+    struct writing self = { request, all,
+        .batch = gateway_batch_new(request->gateway, request->knarr) };
     size_t writes = 0;
 
     for (size_t i = 0; i < all->count && !self.has_failed; i++) {

@@ -393,7 +393,7 @@ restore_directory(struct past *self, const struct earlier_entry *directory)
     struct knarr_result listed, ignored;
 
     self->rollback.overwrites = false;
-    self->batch = batch_new(self->rollback.writer, false);
+    self->batch = gateway_batch_new(self->request->gateway, self->rollback.writer);
     restore_missing(self, directory);
     earlier_list(self->rollback.reader, &tree, &listed);
     batch_run(self->batch);

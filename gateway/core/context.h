@@ -13,6 +13,8 @@
 
 #include <stdatomic.h>
 
+struct knarr;
+
 enum { HTTP_THREADS = 2, WAITS_MAX = 256 /* each wait occupies a job thread */ };
 
 struct gateway {
@@ -50,5 +52,7 @@ struct gateway {
  * lower while many buffers are in use, in the gateway or in the request's budget.
  */
 size_t gateway_buffer_bytes(const struct gateway *, const struct budget *);
+/* Return a batch (client/batch.h) whose content counts among these buffers. */
+struct batch *gateway_batch_new(struct gateway *, struct knarr *);
 
 #endif

@@ -1,11 +1,14 @@
 #include "gateway/files/bulk.h"
 
+#include "gateway/core/context.h"
+
 #include <stdlib.h>
 
 void
 bulk_init(struct bulk *self, struct request *request)
 {
-    *self = (struct bulk){ .request = request, .batch = batch_new(request->knarr, false) };
+    *self = (struct bulk){ .request = request,
+        .batch = gateway_batch_new(request->gateway, request->knarr) };
 }
 
 bool

@@ -2,6 +2,7 @@
  * batch_test - many small files with overlapping requests.
  */
 
+#include "client/batch.h"
 #include "client/knarr.h"
 #include "tests/check.h"
 #include "tests/client/support/fake.h"
@@ -161,6 +162,48 @@ a_batch_beyond_the_limits_is_not_sent(void)
     end();
 }
 
+static void
+refuse_read(struct fake *self, const struct message *message, struct view)
+{
+    fake_answer(self, message->read.id, REFUSED, CAUSE_NOT_FOUND, "no such file");
+}
+
+static void
+count_answer(void *count, struct batch_answer *answer)
+{
+    ++*(size_t *) count;
+    knarr_result_clear(&answer->result);
+}
+
+static void
+batches_that_share_their_memory_get_smaller_at_its_limit(void)
+{
+    const struct message request = { .tag = READ,
+        .read = { .uri = view_of("viking://resources/a"), .length = BATCH_FILE_BYTES } };
+    struct knarr_result result;
+    struct batch *batches[2];
+    size_t answered[2] = {};
+    atomic_size_t sum = 0;
+
+    fake = (struct fake){ .handle = refuse_read };
+    fake_start(&fake);
+    knarr = knarr_open(fake.endpoint, NULL, &result);
+    check(knarr);
+    for (size_t i = 0; i < 2; i++) {
+        batches[i] = batch_new(knarr, false);
+        batch_share_memory(batches[i], &sum, 4 * BATCH_FILE_BYTES);
+        for (int file = 0; file < 4; file++)
+            batch_add(batches[i], &request, nullptr, count_answer, &answered[i]);
+    }
+    check(answered[0] == 0 && answered[1] == 3 && sum == 5 * BATCH_FILE_BYTES);
+    batch_run(batches[0]);
+    batch_cancel(batches[1]);
+    check(sum == 0);
+    batch_free(&batches[0]);
+    batch_free(&batches[1]);
+    end();
+}
+
 static const struct test tests[] = {
     { "writes overlap, and each write has its result", writes_overlap_and_each_has_its_result },
     { "a read reports the size of the whole file", a_read_reports_the_size_of_the_whole_file },
@@ -170,6 +213,8 @@ static const struct test tests[] = {
     { "a second answer is a protocol error", a_second_answer_is_a_protocol_error },
     { "too many bytes never reach the buffer", too_many_bytes_never_reach_the_buffer },
     { "a batch beyond the limits is not sent", a_batch_beyond_the_limits_is_not_sent },
+    { "batches that share their memory get smaller at its limit",
+        batches_that_share_their_memory_get_smaller_at_its_limit },
 };
 
 TEST_MAIN(tests)
