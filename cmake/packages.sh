@@ -17,7 +17,7 @@ packages_build="ninja-build pkg-config $packages_libraries"
 
 # Groups for the tests.  tests/parts.txt names the groups and the other packages of each part.
 # Their Python libraries are in tests/requirements.txt.  Other users may be unable to reach build/venv, so they run Debian's python3.
-packages_stories="python3 mount util-linux procps strace openssl"
+packages_stories="python3 mount util-linux procps strace openssl unzip"
 packages_disks="bindfs exfat-fuse exfatprogs ntfs-3g e2fsprogs xfsprogs btrfs-progs"
 packages_ceph="radosgw ceph-mon ceph-osd ceph-common"
 packages_swift="swift-proxy swift-account swift-container swift-object memcached"

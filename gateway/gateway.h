@@ -38,6 +38,7 @@
  *     main.c, gateway.c        the options, the start and the end of the process
  *     region/                  the S3 API beside a worker, which passes on what it cannot answer
  *     routes/  s3/             the two protocols: the table of routes; the S3 API (s3/s3.h)
+ *     past/                    the files of an earlier time, for WebDAV and the page
  *     api/  webdav/  ovpack/   the handlers for files: OpenViking's API, WebDAV, packages
  *     observer/  metrics/      the handlers for the state of the server
  *     page/                    the web page

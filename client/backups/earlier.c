@@ -146,6 +146,7 @@ earlier_list(struct knarr *session, struct earlier_listing *listing, struct knar
         .request = { .tag = LIST_PAST,
             .list_past = { .path = view_of(listing->path),
                 .backup = view_of(time->backup ? time->backup : ""),
+                .after = view_of(listing->after ? listing->after : ""),
                 .scope = listing->scope,
                 .rows = listing->rows,
                 .at_ns = time->at_ns,

@@ -83,6 +83,7 @@ struct earlier_listing {
     void *context;
     struct view hash;       /* a SHA-256 to compare each file with; or empty */
     enum history_rows rows; /* which versions of each path; by default, the one at the time */
+    const char *after;      /* begin after this path; or NULL. Not with ROWS_ALL */
 
     bool is_uncertain; /* set by the call if no backup covers the time */
 };

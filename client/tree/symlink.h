@@ -9,9 +9,8 @@
  */
 
 #include "client/knarr.h"
+#include "client/symlink_mark.h"
 #include "client/tree/local.h"
-
-#define SYMLINK_MARK "symlink"
 
 /* With a link's own mode, every user could change the stored file. */
 enum { SYMLINK_STORED_MODE = 0644 };

@@ -147,13 +147,15 @@ void
 content_download(struct request *request)
 {
     const char *uri, *slash;
-    char *canonical;
+    char *canonical, *name;
 
     if (!request_text(request, "uri", &uri))
         return;
     canonical = request_canonical(request, uri);
     slash = strrchr(canonical, '/');
-    answer_attachment(request, slash ? slash + 1 : "");
+    name = uri_unescape(view_of(slash ? slash + 1 : ""));
+    answer_attachment(request, name);
+    free(name);
     if (request->text)
         answer_header(request, "Cache-Control", "%s", request->text);
     answer_file(request, uri, NULL);

@@ -187,8 +187,8 @@ entry_form_read(struct request *request, struct entry_form *form)
     return true;
 }
 
-static json_t *
-time_json(uint64_t time_ns, bool has_ms)
+json_t *
+entry_time_json(uint64_t time_ns, bool has_ms)
 {
     const time_t seconds = mtime_seconds(time_ns);
     char text[64], *all;
@@ -231,7 +231,7 @@ entry_json(struct request *request, const struct entry *entry, size_t base,
     const char *slash = strrchr(entry->uri, '/');
     json_t *json = json_pack("{s:o, s:I, s:b, s:o}", "uri", text_json(entry->uri), "size",
         (json_int_t) entry->size, "isDir", entry->is_directory, "modTime",
-        time_json(entry->mtime_ns, !form->is_original));
+        entry_time_json(entry->mtime_ns, !form->is_original));
 
     if (form->is_original || form->is_full) {
         json_object_set_new(json, "name", text_json(slash ? slash + 1 : entry->uri));

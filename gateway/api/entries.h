@@ -57,5 +57,7 @@ struct entry_form {
  */
 bool entry_form_read(struct request *, struct entry_form *);
 json_t *entry_json(struct request *, const struct entry *, size_t base, const struct entry_form *);
+/* Return a time in the form of `modTime`. */
+json_t *entry_time_json(uint64_t time_ns, bool has_ms);
 
 #endif

@@ -23,10 +23,9 @@ enum {
 
 struct file {
     const char *uri;
-    uint64_t size, mtime_ns;
-    uint64_t offset, length; /* the requested bytes */
-    const char *content;     /* from the cache, or NULL */
-    int fd;                  /* -1: the cache or the server has the content */
+    struct download_part part;
+    const char *content; /* from the cache, or NULL */
+    int fd;              /* -1: the cache or the server has the content */
 };
 
 /* ---- content ----------------------------------------------------------------------------- */
@@ -136,42 +135,30 @@ answer_content(struct request *request, int status, const char *type, int take_f
 
 /* ---- headers ----------------------------------------------------------------------------- */
 
-static void
-add_dates(struct request *request, const struct file *file)
-{
-    char text[TEXT_BYTES];
-
-    text_date(text, file->mtime_ns);
-    answer_header(request, "Last-Modified", "%s", text);
-    answer_header(request, "Accept-Ranges", "bytes");
-}
-
-/*
- * Apply the conditions and the range.  Return 200 or 206; or 304, 412 or 416, which have no
- * content.
- */
-static int
-status_of(struct request *request, struct file *file)
+int
+download_choose_part(struct request *request, const char *tag, struct download_part *part)
 {
     const char *if_range = request_header(request, "If-Range");
     const char *range = request_header(request, "Range");
-    char tag[TEXT_BYTES];
+    char date[TEXT_BYTES];
 
-    text_tag(tag, file->mtime_ns, file->size);
+    text_date(date, part->mtime_ns);
+    answer_header(request, "Last-Modified", "%s", date);
+    answer_header(request, "Accept-Ranges", "bytes");
     answer_header(request, "ETag", "%s", tag);
-    if (!conditions_hold(request, tag, file->mtime_ns))
+    if (!conditions_hold(request, tag, part->mtime_ns))
         return MHD_HTTP_PRECONDITION_FAILED;
     if (conditions_exclude(request, tag))
         return MHD_HTTP_NOT_MODIFIED;
     if (if_range && strcmp(if_range, tag) != 0)
         range = NULL;
-    switch (range_parse(range, file->size, &file->offset, &file->length)) {
+    switch (range_parse(range, part->size, &part->offset, &part->length)) {
     case RANGE_OUTSIDE:
-        answer_header(request, "Content-Range", "bytes */%" PRIu64, file->size);
+        answer_header(request, "Content-Range", "bytes */%" PRIu64, part->size);
         return MHD_HTTP_RANGE_NOT_SATISFIABLE;
     case RANGE_PART:
         answer_header(request, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64,
-            file->offset, file->offset + file->length - 1, file->size);
+            part->offset, part->offset + part->length - 1, part->size);
         return MHD_HTTP_PARTIAL_CONTENT;
     default: return MHD_HTTP_OK;
     }
@@ -184,8 +171,8 @@ on_entry(void *context, const struct knarr_entry *entry)
 {
     struct file *file = context;
 
-    file->size = entry->is_directory ? UINT64_MAX : entry->size;
-    file->mtime_ns = entry->mtime_ns;
+    file->part.size = entry->is_directory ? UINT64_MAX : entry->size;
+    file->part.mtime_ns = entry->mtime_ns;
     return true;
 }
 
@@ -202,8 +189,8 @@ open_file(struct request *request, struct file *file)
     if (cache_open_or_peek(request, file->uri, PEEK_CONTENT, &opened)) {
         file->fd = opened.fd;
         file->content = opened.content;
-        file->size = (uint64_t) opened.stat.st_size;
-        file->mtime_ns = mtime_of(&opened.stat.st_mtim);
+        file->part.size = (uint64_t) opened.stat.st_size;
+        file->part.mtime_ns = mtime_of(&opened.stat.st_mtim);
         return true;
     }
     if (!request->knarr)
@@ -213,7 +200,7 @@ open_file(struct request *request, struct file *file)
         return false;
     }
     knarr_result_clear(&result);
-    if (file->size != UINT64_MAX)
+    if (file->part.size != UINT64_MAX)
         return true;
     answer_error(request, CAUSE_IS_A_DIRECTORY,
         json_pack("{s:s, s:s, s:s}", "resource", file->uri, "expected", "file", "actual",
@@ -226,12 +213,13 @@ void
 answer_file(struct request *request, const char *uri, const char *type)
 {
     struct file file = { .uri = uri, .fd = -1 };
+    char tag[TEXT_BYTES];
     int status;
 
     if (!open_file(request, &file))
         return;
-    status = status_of(request, &file);
-    add_dates(request, &file);
+    text_tag(tag, file.part.mtime_ns, file.part.size);
+    status = download_choose_part(request, tag, &file.part);
     if (!type)
         type = "application/octet-stream";
     if (status >= MHD_HTTP_NOT_MODIFIED) {
@@ -241,16 +229,17 @@ answer_file(struct request *request, const char *uri, const char *type)
     } else if (file.content) {
         struct bytes bytes = { NULL, 0, 0 };
 
-        bytes_add(&bytes, (struct view){ file.content + file.offset, (size_t) file.length });
+        bytes_add(&bytes,
+            (struct view){ file.content + file.part.offset, (size_t) file.part.length });
         answer_bytes(request, status, type, &bytes);
     } else {
         /* With redirects, only a read finds out that the primary's file has lost its end. */
-        const uint64_t size = request->gateway->conf->has_redirects ? file.size : 0;
+        const uint64_t size = request->gateway->conf->has_redirects ? file.part.size : 0;
 
         answer_content(request, status, type, file.fd,
             &(struct reader){ .uri = uri,
-                .offset = file.offset,
-                .length = file.length,
+                .offset = file.part.offset,
+                .length = file.part.length,
                 .size = size });
     }
 }

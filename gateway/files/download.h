@@ -25,4 +25,15 @@ void answer_file(struct request *, const char *uri, const char *type);
 void answer_content(struct request *, int status, const char *type, int take_fd,
     const struct reader *);
 
+struct download_part {
+    uint64_t size, mtime_ns; /* of the file */
+    uint64_t offset, length; /* the requested bytes */
+};
+
+/*
+ * Apply the conditions and the range to a file with this ETag, and add their headers.  Return 200 or
+ * 206; or 304, 412 or 416, which have no content.
+ */
+int download_choose_part(struct request *, const char *tag, struct download_part *);
+
 #endif

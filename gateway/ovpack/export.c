@@ -52,7 +52,6 @@ struct export
     bool is_refused;      /* by request_hold(), which has answered */
     struct upload manifest;
     struct zip_writer zip;
-    size_t taken; /* bytes taken from zip.out */
     enum phase phase;
     EVP_MD_CTX *content, *hash; /* hash of all files; hash of the open file, or NULL */
     bool has_files;
@@ -422,19 +421,11 @@ static ssize_t
 more(struct request *request, void *context, char *into, size_t capacity)
 {
     struct export *self = context;
-    struct bytes *out = &self->zip.out;
-    size_t length;
 
-    while (out->length == 0 && self->phase != DONE_ALL)
+    while (self->zip.out.length == 0 && self->phase != DONE_ALL)
         if (!step(self, request) || self->zip.has_failed)
             return -1;
-    length = out->length - self->taken < capacity ? out->length - self->taken : capacity;
-    if (length > 0)
-        memcpy(into, out->at + self->taken, length);
-    self->taken += length;
-    if (self->taken == out->length)
-        self->taken = out->length = 0;
-    return (ssize_t) length;
+    return (ssize_t) zip_take(&self->zip, into, capacity);
 }
 
 static void

@@ -1,7 +1,11 @@
 #include "gateway/ovpack/zip_writer.h"
 
+#include "base/clock.h"
 #include "base/memory.h"
+#include "base/mtime.h"
+#include "base/names/utf8.h"
 
+#include <sys/param.h>
 #include <sys/stat.h>
 
 enum {
@@ -20,6 +24,8 @@ enum {
     DEFLATED = 8,
     IS_DIRECTORY = 0x10, /* for DOS */
     EXTRA64 = 1,
+    EXTRA_TIME = 0x5455, /* Info-ZIP's extended timestamp */
+    EXTRA_TIME_BYTES = 9,
     NO_DATE = 1 << 5 | 1, /* 1980-01-01 */
 
     PART_BYTES = 256 << 10,
@@ -89,16 +95,64 @@ zip_writer_fini(struct zip_writer *self)
 
 /* ---- members ----------------------------------------------------------------------------- */
 
+/* Deflate's stored blocks cost no CPU either, and a reader of a stream can find their end. */
+void
+zip_stop_compressing(struct zip_writer *self)
+{
+    deflateReset(&self->deflate);
+    deflateParams(&self->deflate, Z_NO_COMPRESSION, Z_DEFAULT_STRATEGY);
+}
+
+void
+zip_set_time(struct zip_writer *self, uint64_t mtime_ns)
+{
+    self->has_time = true;
+    self->mtime_s = mtime_seconds(mtime_ns);
+}
+
+/* Return the local date and time as DOS has them: from 1980 to 2107, in steps of two seconds. */
+static uint32_t
+dos_time(const struct zip_writer *self)
+{
+    struct tm at;
+
+    if (!self->has_time || !clock_local(self->mtime_s, &at) || at.tm_year < 80)
+        return NO_DATE << 16;
+    return (uint32_t) (MIN(at.tm_year - 80, 127) << 9 | (at.tm_mon + 1) << 5 | at.tm_mday) << 16 |
+        (uint32_t) (at.tm_hour << 11 | at.tm_min << 5 | at.tm_sec / 2);
+}
+
+static size_t
+extra_time_bytes(const struct zip_writer *self)
+{
+    return self->has_time && INT32_MIN <= self->mtime_s && self->mtime_s <= UINT32_MAX
+        ? EXTRA_TIME_BYTES
+        : 0;
+}
+
+/* Add the exact second, in UTC. */
+static void
+add_extra_time(const struct zip_writer *self, struct bytes *into)
+{
+    if (extra_time_bytes(self) == 0)
+        return;
+    add16(into, EXTRA_TIME);
+    add16(into, EXTRA_TIME_BYTES - 4);
+    add_number(into, 1, 1); /* the flag for the time of modification */
+    add32(into, (uint32_t) self->mtime_s);
+}
+
 /* Add the fields that both headers share, from the version to the length of the name. */
 static void
 add_common(const struct zip_writer *self, struct bytes *into, bool is_directory, uint64_t size,
     uint64_t packed)
 {
     add16(into, self->is_large ? VERSION64 : VERSION);
-    add16(into, NAMES_ARE_UTF8 | (is_directory ? 0 : SIZES_FOLLOW));
+    add16(into,
+        (utf8_is_valid(view_of(self->name)) ? NAMES_ARE_UTF8 : 0) |
+            (is_directory ? 0 : SIZES_FOLLOW));
     add16(into, is_directory ? 0 : DEFLATED);
-    add16(into, 0);
-    add16(into, NO_DATE);
+    add32(into, dos_time(self));
     add32(into, self->crc);
     add32(into, packed);
     add32(into, size);
@@ -120,7 +174,7 @@ begin(struct zip_writer *self, const char *name, uint32_t mode, bool is_large, b
     self->size = self->packed = 0;
     add32(&self->out, LOCAL_HEADER);
     add_common(self, &self->out, is_directory, size, size);
-    add16(&self->out, is_large ? 20 : 0);
+    add16(&self->out, (is_large ? 20 : 0) + extra_time_bytes(self));
     bytes_add(&self->out, view_of(name));
     if (is_large) {
         add16(&self->out, EXTRA64);
@@ -128,6 +182,7 @@ begin(struct zip_writer *self, const char *name, uint32_t mode, bool is_large, b
         add64(&self->out, 0);
         add64(&self->out, 0);
     }
+    add_extra_time(self, &self->out);
     self->offset += self->out.length - before;
 }
 
@@ -154,7 +209,7 @@ end(struct zip_writer *self, bool is_directory)
     add32(into, CENTRAL_HEADER);
     add16(into, VERSION64 | MADE_BY_UNIX);
     add_common(self, into, is_directory, capped(self->size, large), capped(self->packed, large));
-    add16(into, extra.length ? extra.length + 4 : 0);
+    add16(into, (extra.length ? extra.length + 4 : 0) + extra_time_bytes(self));
     add16(into, 0);
     add16(into, 0);
     add16(into, 0);
@@ -166,6 +221,7 @@ end(struct zip_writer *self, bool is_directory)
         add16(into, extra.length);
         bytes_add(into, (struct view){ extra.at, extra.length });
     }
+    add_extra_time(self, into);
     bytes_free(&extra);
     self->count++;
     store_directory(self);
@@ -181,7 +237,7 @@ zip_add_directory(struct zip_writer *self, const char *name, uint32_t mode)
 void
 zip_begin_file(struct zip_writer *self, const char *name, uint32_t mode, uint64_t size)
 {
-    begin(self, name, S_IFREG | mode, size >= surely_small, false);
+    begin(self, name, S_ISLNK(mode) ? mode : S_IFREG | mode, size >= surely_small, false);
     deflateReset(&self->deflate);
 }
 
@@ -283,4 +339,17 @@ zip_finish(struct zip_writer *self)
             report_set(&self->report, RETRY, CAUSE_IO, "the archive's directory is lost") != DONE;
     add_end(self);
     return false;
+}
+
+size_t
+zip_take(struct zip_writer *self, char *into, size_t capacity)
+{
+    const size_t length = MIN(self->out.length - self->taken, capacity);
+
+    if (length > 0)
+        memcpy(into, self->out.at + self->taken, length);
+    self->taken += length;
+    if (self->taken == self->out.length)
+        self->taken = self->out.length = 0;
+    return length;
 }

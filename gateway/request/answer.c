@@ -214,7 +214,7 @@ void
 answer_unauthenticated(struct request *request, const char *why)
 {
     answer_error_code(request, 401, "UNAUTHENTICATED", NULL, "%s", why);
-    request->exchange->is_challenged = view_begins(view_of(request->path), "/webdav");
+    request->exchange->is_challenged = target_is_webdav(request->path);
     if (request->exchange->is_challenged)
         answer_header(request, "WWW-Authenticate", "Basic realm=\"knarr\", charset=\"UTF-8\"");
 }

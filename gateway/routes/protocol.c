@@ -8,6 +8,7 @@
 #include "gateway/request/exchange.h"
 #include "gateway/routes/routes.h"
 #include "gateway/users/identity.h"
+#include "gateway/users/link.h"
 #include "gateway/users/origin.h"
 #include "gateway/webdav/webdav.h"
 
@@ -112,6 +113,7 @@ finish(struct request *request)
     const uint64_t began_ns = request->exchange->began_ns, took_us = (clock_ns() - began_ns) / 1000;
 
     webdav_end_changes(request);
+    link_explain_failure(request);
     if (id && *id && is_request_id(id))
         answer_header(request, "X-Request-ID", "%s", id);
     else

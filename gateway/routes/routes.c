@@ -6,6 +6,7 @@
 #include "gateway/observer/observer.h"
 #include "gateway/ovpack/ovpack.h"
 #include "gateway/page/page.h"
+#include "gateway/past/past.h"
 #include "gateway/users/link.h"
 #include "gateway/webdav/webdav.h"
 

@@ -311,7 +311,7 @@ set_identity_of_link(struct request *request)
 
     set_identity(request, request_query(request, "account"), request_query(request, "user"),
         ROLE_READER);
-    if (key->record && strcmp(key->role, "admin") == 0)
+    if (key->record && !key->s3.is_read_only && strcmp(key->role, "admin") == 0)
         request->identity.visitor.kind = VISITOR_ADMIN;
 }
 

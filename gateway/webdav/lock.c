@@ -121,7 +121,8 @@ add_lock(void *context, const struct lock *lock)
     bytes_add_text(self->text, start);
     xml_add_text(self->text, lock->owner);
     bytes_add_text(self->text, "</D:owner><D:lockroot><D:href>");
-    webdav_add_href(self->text, self->request, strchr(lock->path, '/') + 1, lock->is_directory);
+    webdav_add_href(self->text, self->request, WEBDAV_ROOT, strchr(lock->path, '/') + 1,
+        lock->is_directory);
     bytes_add_text(self->text, "</D:href></D:lockroot></D:activelock>");
     free(start);
 }

@@ -7,11 +7,12 @@
  */
 
 #include "base/names/uri.h"
-#include "gateway/core/context.h"
+#include "gateway/files/listing_spool.h"
 #include "gateway/users/access.h"
 #include "gateway/webdav/webdav.h"
 #include "gateway/wire/text.h"
 
+#include "base/cleanup.h"
 #include "base/memory.h"
 #include "base/mtime.h"
 #include "gateway/http/stream.h"
@@ -30,51 +31,49 @@ enum { MULTISTATUS = 207 };
 /* ---- the properties ---------------------------------------------------------------------- */
 
 static void
-add_type(struct bytes *into, const struct request *, const struct knarr_entry *entry)
+add_type(struct bytes *into, const struct request *, const struct webdav_resource *resource)
 {
-    bytes_add_text(into, entry->is_directory ? "<D:collection/>" : "");
+    bytes_add_text(into, resource->entry->is_directory ? "<D:collection/>" : "");
 }
 
 static void
-add_name(struct bytes *into, const struct request *, const struct knarr_entry *entry)
+add_name(struct bytes *into, const struct request *, const struct webdav_resource *resource)
 {
-    char *name = uri_unescape(view_of(strrchr(entry->uri, '/') + 1));
+    char *name = uri_unescape(view_of(strrchr(resource->entry->uri, '/') + 1));
 
     xml_add_text(into, name);
     free(name);
 }
 
 static void
-add_size(struct bytes *into, const struct request *, const struct knarr_entry *entry)
+add_size(struct bytes *into, const struct request *, const struct webdav_resource *resource)
 {
     char text[32];
 
-    snprintf(text, sizeof text, "%" PRIu64, entry->size);
+    snprintf(text, sizeof text, "%" PRIu64, resource->entry->size);
     bytes_add_text(into, text);
 }
 
 static void
-add_time(struct bytes *into, const struct request *, const struct knarr_entry *entry)
+add_time(struct bytes *into, const struct request *, const struct webdav_resource *resource)
 {
     char text[TEXT_BYTES];
 
-    text_date(text, entry->mtime_ns);
+    text_date(text, resource->entry->mtime_ns);
     bytes_add_text(into, text);
 }
 
 static void
-add_tag(struct bytes *into, const struct request *, const struct knarr_entry *entry)
+add_tag(struct bytes *into, const struct request *, const struct webdav_resource *resource)
 {
-    char text[TEXT_BYTES];
-
-    text_tag(text, entry->mtime_ns, entry->size);
-    xml_add_text(into, text);
+    xml_add_text(into, resource->tag);
 }
 
 static void
-add_lock_kinds(struct bytes *into, const struct request *, const struct knarr_entry *entry)
+add_lock_kinds(struct bytes *into, const struct request *, const struct webdav_resource *resource)
 {
-    (void) entry;
+    if (!resource->has_locks)
+        return;
     bytes_add_text(into,
         "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope>"
         "<D:locktype><D:write/></D:locktype></D:lockentry>"
@@ -83,14 +82,15 @@ add_lock_kinds(struct bytes *into, const struct request *, const struct knarr_en
 }
 
 static void
-add_locks(struct bytes *into, const struct request *request, const struct knarr_entry *entry)
+add_locks(struct bytes *into, const struct request *request, const struct webdav_resource *resource)
 {
-    webdav_add_locks(into, request, entry->uri);
+    if (resource->has_locks)
+        webdav_add_locks(into, request, resource->entry->uri);
 }
 
 static const struct property {
     const char *name, *element;
-    void (*add)(struct bytes *, const struct request *, const struct knarr_entry *);
+    void (*add)(struct bytes *, const struct request *, const struct webdav_resource *);
     bool is_of_files;
 } properties[] = {
     { "DAV:\nresourcetype", "D:resourcetype", add_type, false },
@@ -105,9 +105,9 @@ static const struct property {
 enum { PROPERTIES = sizeof properties / sizeof *properties };
 
 static bool
-has(const struct knarr_entry *entry, const struct property *property)
+has(const struct webdav_resource *resource, const struct property *property)
 {
-    return !property->is_of_files || !entry->is_directory;
+    return !property->is_of_files || !resource->entry->is_directory;
 }
 
 static const struct property *
@@ -123,13 +123,13 @@ find(const char *name)
 
 static void
 add_property(struct bytes *into, const struct request *request, const struct property *property,
-    const struct knarr_entry *entry, bool wants_names)
+    const struct webdav_resource *resource, bool wants_names)
 {
     bytes_add_text(into, "<");
     bytes_add_text(into, property->element);
     bytes_add_text(into, ">");
     if (!wants_names)
-        property->add(into, request, entry);
+        property->add(into, request, resource);
     bytes_add_text(into, "</");
     bytes_add_text(into, property->element);
     bytes_add_text(into, ">");
@@ -137,29 +137,30 @@ add_property(struct bytes *into, const struct request *request, const struct pro
 
 static void
 add_wanted(struct bytes *into, const struct request *request, const struct webdav_body *body,
-    const struct knarr_entry *entry)
+    const struct webdav_resource *resource)
 {
     for (size_t i = 0; i < body->count; i++) {
         const struct property *property = find(body->names[i]);
 
-        if (property && has(entry, property))
-            add_property(into, request, property, entry, false);
+        if (property && has(resource, property))
+            add_property(into, request, property, resource, false);
     }
     for (size_t i = 0; i < PROPERTIES && body->count == 0; i++)
-        if (has(entry, &properties[i]))
-            add_property(into, request, &properties[i], entry, body->wants_names);
+        if (has(resource, &properties[i]))
+            add_property(into, request, &properties[i], resource, body->wants_names);
 }
 
 /* Add the requested properties that do not exist. */
 static void
-add_missing(struct bytes *into, const struct webdav_body *body, const struct knarr_entry *entry)
+add_missing(struct bytes *into, const struct webdav_body *body,
+    const struct webdav_resource *resource)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < body->count; i++) {
         const struct property *property = find(body->names[i]);
 
-        if (property && has(entry, property))
+        if (property && has(resource, property))
             continue;
         if (count++ == 0)
             bytes_add_text(into, "<D:propstat><D:prop>");
@@ -171,20 +172,21 @@ add_missing(struct bytes *into, const struct webdav_body *body, const struct kna
 
 static void
 add_response(struct bytes *into, const struct request *request, const struct webdav_body *body,
-    const struct knarr_entry *entry)
+    const struct webdav_resource *resource)
 {
     bytes_add_text(into, "<D:response><D:href>");
-    webdav_add_href(into, request, entry->uri, entry->is_directory);
+    webdav_add_href(into, request, resource->root, resource->entry->uri,
+        resource->entry->is_directory);
     bytes_add_text(into, "</D:href><D:propstat><D:prop>");
-    add_wanted(into, request, body, entry);
+    add_wanted(into, request, body, resource);
     bytes_add_text(into, "</D:prop><D:status>HTTP/1.1 200 OK</D:status></D:propstat>");
-    add_missing(into, body, entry);
+    add_missing(into, body, resource);
     bytes_add_text(into, "</D:response>\n");
 }
 
 /* ---- the listing ------------------------------------------------------------------------- */
 
-struct listing {
+struct webdav_listing {
     struct request *request;
     struct webdav_body body;
     struct upload *spool;
@@ -192,35 +194,26 @@ struct listing {
     bool has_failed; /* the error is answered */
 };
 
-/*
- * Hold the bytes of an entry.  A directory of any size can be listed, unless the request inflates its
- * entries, but readers get only one huge listing at a time.
- */
-static bool
-hold_entry(struct listing *self, size_t bytes)
+bool
+webdav_listing_add(struct webdav_listing *self, const struct webdav_resource *resource)
 {
-    enum { USUAL_ENTRY_BYTES_MAX = 4096 };
+    struct bytes *buffer = &self->spool->buffer;
+    const size_t before = buffer->length;
 
-    return (self->spool->stored > READERS_BYTES / 2 && bytes <= USUAL_ENTRY_BYTES_MAX) ||
-        request_hold(self->request, bytes);
+    add_response(buffer, self->request, &self->body, resource);
+    return listing_spool_store(self->request, self->spool, buffer->length - before);
 }
 
 static bool
 add_entry(void *context, const struct knarr_entry *entry)
 {
-    struct listing *self = context;
-    struct bytes *buffer = &self->spool->buffer;
-    const size_t before = buffer->length;
-    struct report report;
+    struct webdav_listing *self = context;
+    char tag[TEXT_BYTES];
 
+    text_tag(tag, entry->mtime_ns, entry->size);
     self->is_directory = entry->is_directory;
-    add_response(buffer, self->request, &self->body, entry);
-    if (!hold_entry(self, buffer->length - before)) {
-        self->has_failed = true;
-    } else if (upload_spool(self->spool, self->request->gateway->uploads, &report) != DONE) {
-        answer_error(self->request, report.cause, NULL, "%s", report.text);
-        self->has_failed = true;
-    }
+    self->has_failed |= !webdav_listing_add(self,
+        &(struct webdav_resource){ entry, WEBDAV_ROOT, tag, .has_locks = true });
     return !self->has_failed;
 }
 
@@ -254,7 +247,7 @@ answer_listing(struct request *request, struct upload *take_spool)
 
 /* List every scope, even before the first write to the scope. */
 static enum knarr_outcome
-list_root(struct listing *self, struct knarr_result *result)
+list_root(struct webdav_listing *self, struct knarr_result *result)
 {
     static const char *const scopes[] = { "viking://resources", "viking://user", "viking://agent" };
     enum knarr_outcome outcome = KNARR_DONE;
@@ -269,9 +262,10 @@ list_root(struct listing *self, struct knarr_result *result)
 
 /* Add the entry itself and, at depth 1, its members. */
 static bool
-fill(struct listing *self, const char *uri, bool with_members)
+fill_present(struct webdav_listing *self, struct request *request, bool with_members)
 {
-    struct knarr *knarr = self->request->knarr;
+    AUTO_FREE char *uri = request_webdav_uri(request, request->path);
+    struct knarr *knarr = request->knarr;
     struct knarr_result result;
     enum knarr_outcome outcome = knarr_stat(knarr, uri, add_entry, self, &result);
 
@@ -297,26 +291,30 @@ fill(struct listing *self, const char *uri, bool with_members)
  * very large.
  */
 void
-webdav_propfind(struct request *request)
+webdav_answer_listing(struct request *request,
+    bool (*fill)(struct webdav_listing *, struct request *, bool with_members))
 {
     const char *depth = request_header(request, "Depth");
-    struct listing listing = { .request = request };
-    char *uri;
+    struct webdav_listing listing = { .request = request };
 
     if (!webdav_body_read(request, &listing.body))
         return;
     listing.spool = memory_new(sizeof *listing.spool);
     upload_init(listing.spool);
     bytes_add_text(&listing.spool->buffer, XML_BEGIN);
-    uri = request_webdav_uri(request, request->path);
-    if (fill(&listing, uri, !depth || strcmp(depth, "0") != 0)) {
+    if (fill(&listing, request, !depth || strcmp(depth, "0") != 0)) {
         bytes_add_text(&listing.spool->buffer, XML_END);
         answer_listing(request, listing.spool);
     } else {
         free_spool(listing.spool);
     }
     webdav_body_fini(&listing.body);
-    free(uri);
+}
+
+void
+webdav_propfind(struct request *request)
+{
+    webdav_answer_listing(request, fill_present);
 }
 
 /* ---- PROPPATCH --------------------------------------------------------------------------- */
@@ -368,7 +366,7 @@ answer_patch(struct request *request, const char *uri, const struct webdav_body 
     struct bytes text = { NULL, 0, 0 };
 
     bytes_add_text(&text, XML_BEGIN "<D:response><D:href>");
-    webdav_add_href(&text, request, uri, text_ends_with_slash(request->path));
+    webdav_add_href(&text, request, WEBDAV_ROOT, uri, text_ends_with_slash(request->path));
     bytes_add_text(&text, "</D:href><D:propstat><D:prop>");
     for (size_t i = 0; i < body->count; i++)
         xml_add_element(&text, body->names[i]);

@@ -115,15 +115,16 @@ webdav_destination(struct request *request)
 }
 
 void
-webdav_add_href(struct bytes *into, const struct request *request, const char *uri,
-    bool is_directory)
+webdav_add_href(struct bytes *into, const struct request *request, const char *root,
+    const char *uri, bool is_directory)
 {
     char *path = uri_unescape(view_of(uri + strlen(SCHEME)));
     char prefix[PREFIX_BYTES];
 
     find_prefix(request, prefix);
     percent_encode(into, view_of(prefix), "/");
-    bytes_add_text(into, WEBDAV_ROOT "/");
+    percent_encode(into, view_of(root), "/");
+    bytes_add_text(into, "/");
     percent_encode(into, view_of(path), "/");
     if (is_directory && *path)
         bytes_add_text(into, "/");

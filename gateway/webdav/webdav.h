@@ -40,8 +40,9 @@ void webdav_put(struct request *);
 char *webdav_uri_at(const struct request *, const char *address);
 /* Return the URI in the header Destination.  NULL: the error is answered. */
 char *webdav_destination(struct request *);
-/* Add the percent-encoded path of a URI of the server, with the prefix. */
-void webdav_add_href(struct bytes *, const struct request *, const char *uri, bool is_directory);
+/* Add the percent-encoded path of a URI of the server: the prefix, `root`, and then its names. */
+void webdav_add_href(struct bytes *, const struct request *, const char *root, const char *uri,
+    bool is_directory);
 
 /* Find out whether a file or a directory has the URI.  IS_UNKNOWN: the error is answered. */
 enum presence webdav_lookup(struct request *, const char *uri);
@@ -65,6 +66,25 @@ bool webdav_succeeded(struct request *, enum knarr_outcome, struct knarr_result 
  * the options then succeeds only while the file stays the same.  The options may be NULL.
  */
 bool webdav_permits(struct request *, const char *uri, enum presence, struct knarr_write_options *);
+
+/* ---- webdav/propfind.c -------------------------------------------------------------------- */
+
+struct webdav_resource {
+    const struct knarr_entry *entry;
+    const char *root; /* of its tree, such as WEBDAV_ROOT */
+    const char *tag;  /* the ETag of a file */
+    bool has_locks;
+};
+
+struct webdav_listing;
+
+/*
+ * Answer a PROPFIND.  `fill` adds the resource itself, and then its members if they are wanted.
+ * False, from either function: the error is answered.
+ */
+void webdav_answer_listing(struct request *,
+    bool (*fill)(struct webdav_listing *, struct request *, bool with_members));
+bool webdav_listing_add(struct webdav_listing *, const struct webdav_resource *);
 
 /* ---- webdav/lock.c ------------------------------------------------------------------------ */
 

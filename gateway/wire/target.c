@@ -16,10 +16,18 @@ decode_query(char *text, bool plus_is_space)
     return percent_decode(text);
 }
 
+bool
+target_is_webdav(const char *path)
+{
+    const struct view top = { path, *path ? 1 + strcspn(path + 1, "/") : 0 };
+
+    return view_is(top, "/webdav") || view_is(top, "/past");
+}
+
 static const char *
 path_problem(const char *path)
 {
-    const bool names_file = view_begins(view_of(path), "/webdav/"); /* macOS writes "Icon\r" */
+    const bool names_file = target_is_webdav(path); /* macOS writes "Icon\r" */
     const char *part = path;
 
     for (const char *at = path; *at && !names_file; at++)

@@ -34,4 +34,7 @@ const char *target_parse(struct target *, const char *raw);
 const char *target_parse_literal(struct target *, const char *raw);
 void target_fini(struct target *);
 
+/* Return true for a decoded path in one of WebDAV's two trees, /webdav and /past. */
+bool target_is_webdav(const char *path);
+
 #endif
