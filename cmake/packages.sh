@@ -21,7 +21,7 @@ packages_stories="python3 mount util-linux procps strace openssl unzip"
 packages_disks="bindfs exfat-fuse exfatprogs ntfs-3g e2fsprogs xfsprogs btrfs-progs"
 packages_ceph="radosgw ceph-mon ceph-osd ceph-common"
 packages_swift="swift-proxy swift-account swift-container swift-object memcached"
-packages_clients="curl rclone cadaver davfs2 litmus s3cmd awscli python3-boto3 s3fs restic"
+packages_clients="curl rclone fuse3 cadaver davfs2 litmus s3cmd awscli python3-boto3 s3fs restic"
 packages_browser="chromium chromium-driver"
 
 # cpack finds the dependencies of the .deb with these tools.

@@ -75,6 +75,16 @@ without_host(char *text)
     return host && strchr(host, '/') ? strchr(host, '/') : text;
 }
 
+/* rclone puts "./" before a first name with a colon, as in /past/./2026-05-12T10:02. */
+static void
+drop_dot_before_time(char *path)
+{
+    char *dot = view_begins(view_of(path), "/past/./") ? path + strlen("/past/") : NULL;
+
+    if (dot)
+        memmove(dot, dot + 2, strlen(dot + 2) + 1);
+}
+
 /* Split and decode the target.  The text has the target twice: decoded, and then as sent. */
 static const char *
 parse(struct target *self, const char *raw, bool is_literal)
@@ -95,6 +105,8 @@ parse(struct target *self, const char *raw, bool is_literal)
     self->path = path;
     if (*path != '/')
         return "the path does not begin with a slash";
+    if (!is_literal)
+        drop_dot_before_time(path);
     if (!is_literal && path_problem(path))
         return path_problem(path);
     return query ? parse_query(self, query, !is_literal) : NULL;

@@ -198,6 +198,11 @@ def test_http_keys_reach_a_folder_by_their_users_name_or_as_administrators(site)
                    ask(site, "GET", "/api/v1/fs/ls", query={"uri": URI}, headers=key),
                    ask(site, "GET", "/api/v1/fs/versions", query={"uri": file}, headers=key),
                    ask(site, "POST", "/api/v1/pack/export", {"uri": "viking://resources"}, headers=key)]
+        for at in "now", now():
+            answers += [ask(site, "GET", "/past/%s/resources%s" % (at, path), headers=key) for path in ("", "/docs", "/docs/letters/lover.txt")]
+            answers += [ask(site, "GET", "/api/v1/fs/past", query={"uri": URI, "at": at}, headers=key)]
+            ticket = ask(site, "POST", "/api/v1/fs/ticket", {"uri": URI, "at": at}, headers=key)
+            answers += [ask(site, "GET", "/" + ticket.result()["url"]) if ticket.status == 200 else ticket]
         if not options or "--admin" in options:
             link = ask(site, "POST", "/api/v1/fs/share", {"uri": file}, headers=key).result()["url"]
             answers += [ask(site, "GET", "/" + link), ask(site, "POST", "/api/v1/fs/cp", {"from_uri": file, "to_uri": "viking://resources/" + user}, headers=key)]

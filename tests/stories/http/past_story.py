@@ -1,6 +1,5 @@
 """The past over HTTP: /past/ for WebDAV, fs/past and fs/ticket for the page, and directories as zips."""
 
-import calendar
 import http.client
 import io
 import os
@@ -277,28 +276,34 @@ def test_a_download_has_the_name_of_its_file(site):
 
 @pytest.mark.slow
 def test_each_kept_day_and_month_has_a_directory(site):
+    """Only the server's clock can be set, so its days end with the real yesterday."""
     if not clocks.LIBRARIES or AT_WORKERS:
         raise LeftOut("needs libfaketime, and a backup in the server")
-    offset = calendar.timegm((2025, 1, 29, 12, 0, 0)) - int(time.time())
-    site.configure([backup("b", site.path("b"), keep_days=2, keep_months=3)], knarr={"http": True}, server={"port": 0})
-    clocks.start(site, "%+d" % offset)
+    noons = [time.time() // DAY * DAY + DAY // 2 - ago * DAY for ago in range(70, 0, -1)]
+    days = [time.strftime("%Y-%m-%d", time.gmtime(noon)) for noon in noons]
+    month_ends = {day[:7]: day for day in days}
+    site.shared_environment = {**site.shared_environment, "TZ": "UTC"}
+    site.configure([backup("b", site.path("b"), keep_days=2, keep_months=6)], knarr={"http": True}, server={"port": 0})
+    clocks.start(site, "%+d" % (noons[0] - time.time()))
     await_gateway(site)
-    for day in range(38):
-        clocks.set_clock(site, "%+d" % (offset + day * DAY))
-        site.write("day", time.strftime("%Y-%m-%d", time.gmtime(time.time() + offset + day * DAY)), "--wait")
+    for noon, day in zip(noons, days, strict=True):
+        clocks.set_clock(site, "%+d" % (noon - time.time()))
+        site.write("day", day, "--wait")
         site.in_sync()
 
     def is_thinned():
         site.write("clock", "tick", "--wait")
-        return "2025-03-02/" not in members(site, "/past/")
+        return days[-8] + "/" not in members(site, "/past/")
 
     until(is_thinned, "the older days have expired")
     listed = [name.rstrip("/") for name in members(site, "/past")]
-    assert listed[:2] + listed[-2:] == ["2025-03-07", "2025-03-06", "2025-02", "2025-01"]
-    assert [get(site, when, "day").body.decode() for when in listed] == listed[:-2] + ["2025-02-28", "2025-01-31"]
-    between = past(site, ROOT, "2025-02-10").error(404, "NOT_FOUND")["details"]
-    assert [get(site, between[side], "day").body for side in ("before_ns", "after_ns")] == [b"2025-01-31", b"2025-02-28"]
-    assert propfind(site, "/past/2024-12").status == 404
+    first, second, *_ = month_ends
+    assert {*days[-2:], first, second} <= set(listed)
+    for when in listed:
+        assert get(site, when, "day").body.decode() == month_ends.get(when, min(when, days[-1])), when
+    between = past(site, ROOT, second + "-10").error(404, "NOT_FOUND")["details"]
+    assert [get(site, between[side], "day").body.decode() for side in ("before_ns", "after_ns")] == [month_ends[first], month_ends[second]]
+    assert propfind(site, time.strftime("/past/%Y-%m", time.gmtime(noons[0] - 32 * DAY))).status == 404
 
 
 def peak_bytes(site):
@@ -332,3 +337,4 @@ def test_a_zip_of_any_size_needs_little_memory(site, kind):
     with zipfile.ZipFile(site.path("d.zip")) as archive:
         assert [info.file_size for info in archive.infolist() if not info.is_dir()] == [size] * count
         assert archive.testzip() is None
+    subprocess.run(["unzip", "-l", site.path("d.zip")], check=True, stdout=subprocess.DEVNULL)

@@ -165,6 +165,8 @@ def test_mutated_requests_to_every_route_of_http_and_webdav_do_no_harm(site):
             rest, body = rest.replace("viking://", ""), mutator.text(DAV.get(method, b""), 0.4)
             target = mutator.choice(("", site.url)) + "/webdav/" + mutator.uri().replace("viking://", "")
             headers.update(header_values({"Destination": mutator.text(target)}))
+        elif pattern.startswith("/past"):
+            rest, body = mutator.choice(("now/", "1s/", "2020-01/")) + rest.replace("viking://", ""), mutator.text(DAV.get(method, b""), 0.4)
         elif handler == "ovpack_upload":
             body = mutator.text(form(mutator, False), 0.5)
             headers.update(header_values({"Content-Type": mutator.text(form_headers["Content-Type"])}))
@@ -179,7 +181,7 @@ def test_mutated_requests_to_every_route_of_http_and_webdav_do_no_harm(site):
     keys = [user_key(site, "ann", *more) for more in ((), ("--admin",))]
     keys = [keys[0], *[keys[1]] * 8, ROOT]
     rows = rows_of("routes/routes.def", r'^ROUTE\("(.*?)", "(.*?)", (\w+),')
-    with_work = [row for row in rows if re.match("content|fs|search|ovpack|webdav", row[2])]
+    with_work = [row for row in rows if re.match("content|fs|search|ovpack|webdav|past", row[2])]
     prepare()
     for method, path, handler in (row for row in with_work if row[1].startswith("/api")):
         for short in shortened(valid_parameters(Mutator(SEED), handler, lambda: "absent")):

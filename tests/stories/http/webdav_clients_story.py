@@ -6,8 +6,9 @@ import re
 import shutil
 import subprocess
 
-from support import TIMEOUT_SECONDS, content_of, tree
+from support import TIMEOUT_SECONDS, LeftOut, content_of, document, tree
 from support.gateway import dav, on_primary, serve, user_key
+from support.versions import keeping, moment
 
 NAMES = ("a b.txt", "wörld & <x>", "100%", "plus+plus", "semi;colon=", ".hidden", "empty")
 
@@ -114,6 +115,30 @@ def test_cadaver_puts_locks_copies_moves_and_deletes(site):
     large = content_of(files + "/large")
     assert on_primary(site, "c") == {b"large": b"", b"three": large, b"other": None}
     assert content_of(site.path("back")) == large
+
+
+def test_rclone_mounts_the_past_as_the_manual_shows(site):
+    if not os.access("/dev/fuse", os.W_OK):
+        raise LeftOut("needs /dev/fuse")
+    section = document("docs/users/versions.md").split("## Mount the past")[1].split("\n## ")[0]
+    create, make, mount, look, unmount = re.findall(r"(?m)^    (.*)$", section)
+    serve(site, server={"root_api_key": "root"}, items=[keeping(site)])
+    files = make_files(site, "files")
+    site.knarr("put", "-r", files, "photos")
+    before = moment(site)
+    site.knarr("rm", "-r", "photos/sub", "--wait")
+    run(site, "sh", "-c", create.replace("http://127.0.0.1:1933", site.url) + " user=ann pass=" + user_key(site, "ann", "--read-only"))
+    run(site, "sh", "-c", make)
+    run(site, "sh", "-c", mount + " >rclone.log 2>&1")
+    try:
+        assert "digits" in run(site, "sh", "-c", look)
+    finally:
+        run(site, "sh", "-c", unmount)
+    run(site, "sh", "-c", mount.replace("past:", "past:" + before) + " >rclone.log 2>&1")
+    try:
+        assert tree(site.path("past/resources/photos")) == tree(files)
+    finally:
+        run(site, "sh", "-c", unmount)
 
 
 def test_davfs2_mounts_the_server(site):
