@@ -182,12 +182,19 @@ describe(struct request *request, const char *uri, const char *path, struct knar
 
 /* ---- one path ------------------------------------------------------------------------------- */
 
+/* A version of a file is certain at its first moment, whatever followed. That time names it. */
+static bool
+begins_at(const struct earlier_entry *found, uint64_t at_ns)
+{
+    return found && found->exists && !found->entry.is_directory && found->since_ns == at_ns;
+}
+
 static bool
 keep_version(void *context, const struct earlier_entry *found)
 {
     struct walk *self = context;
 
-    if (found->has_gap)
+    if (found->has_gap && !begins_at(found, self->coverage.at_ns))
         snprintf(self->gap, sizeof self->gap, "%.200s", self->uri);
     else if (found->exists && !self->found)
         self->found = earlier_copy(found);
@@ -218,8 +225,10 @@ find_earlier(struct walk *self, const char *path)
     struct knarr_result result;
     char time[MOMENT_BYTES];
 
-    if (earlier_list(self->request->knarr, &listing, &result) == KNARR_DONE &&
-        listing.is_uncertain && !is_outside(&self->coverage))
+    earlier_list(self->request->knarr, &listing, &result);
+    if (result.outcome == KNARR_DONE && begins_at(self->found, at_ns))
+        return self->found;
+    if (result.outcome == KNARR_DONE && listing.is_uncertain && !is_outside(&self->coverage))
         unchanged = find_unchanged(self, path);
     if (unchanged || !is_whole(self, &listing, &result)) {
         free(self->found);

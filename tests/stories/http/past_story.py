@@ -55,6 +55,13 @@ def ticket(site, uri, headers=None, **more):
     return ask(site, "POST", "/api/v1/fs/ticket", {"uri": uri, **more}, headers=headers)
 
 
+def versions_by_ticket(site, name):
+    """Download each version that a backup has, as the page does."""
+    versions = ask(site, "GET", "/api/v1/fs/versions", query={"uri": ROOT + name}).result()["entries"]
+    return [ask(site, "GET", "/" + ticket(site, ROOT + name, at=one["since_ns"]).result()["url"]).body
+            for one in versions if one["backups"] and not one["removed"]]
+
+
 def unpacked(answer):
     assert (answer.status, answer.headers["Content-Type"]) == (200, "application/zip"), answer.body
     with zipfile.ZipFile(io.BytesIO(answer.body)) as archive:
@@ -151,6 +158,7 @@ def test_an_uncertain_answer_is_refused_and_a_certain_one_is_not(site):
     for answer in propfind(site, url(between, "resources/d")), get(site, between, "d"), get(site, between, "d/twice"):
         has(answer.error(503, "UNAVAILABLE")["message"], "d/twice may have had a version")
     assert names(past(site, ROOT + "calm", between)) == ["calm/a"]
+    assert versions_by_ticket(site, "d/twice") == [b"last", b"first"]
 
     if not AT_WORKERS:
         site.stop()
@@ -303,6 +311,7 @@ def test_each_kept_day_and_month_has_a_directory(site):
         assert get(site, when, "day").body.decode() == month_ends.get(when, min(when, days[-1])), when
     between = past(site, ROOT, second + "-10").error(404, "NOT_FOUND")["details"]
     assert [get(site, between[side], "day").body.decode() for side in ("before_ns", "after_ns")] == [month_ends[first], month_ends[second]]
+    assert month_ends[first].encode() in versions_by_ticket(site, "day")
     assert propfind(site, time.strftime("/past/%Y-%m", time.gmtime(noons[0] - 32 * DAY))).status == 404
 
 
