@@ -13,9 +13,10 @@ export function headers() {
 }
 
 export class HttpError extends Error {
-    constructor(status, message) {
+    constructor(status, message, details) {
         super(message);
         this.status = status;
+        this.details = details;
     }
 }
 
@@ -37,8 +38,11 @@ export async function fetchRaw(method, path, query, body, more) {
         options.headers["Content-Type"] = "application/json";
     }
     const answer = await fetch(url, options);
-    if (!answer.ok)
-        throw new HttpError(answer.status, reason(answer.status, await answer.text()));
+    if (!answer.ok) {
+        const details = await answer.clone().json().then((all) => all.error?.details, () => undefined);
+
+        throw new HttpError(answer.status, reason(answer.status, await answer.text()), details);
+    }
     return answer;
 }
 
