@@ -1,6 +1,7 @@
 #include "base/health/health.h"
 
 #include "base/bytes.h"
+#include "base/cleanup.h"
 #include "base/health/remedy.h"
 #include "base/names/shell.h"
 #include "base/names/utf8.h"
@@ -121,12 +122,31 @@ health_fini(struct health *self)
 
 #define UNKNOWN_REMEDY "knarr status" /* for a code of a newer server */
 
+#define ASK_ADMINISTRATOR "ask the server's administrator"
+
+/* Return the remedy for a reader who lacks the names, and so could not fill in a command's gaps. */
+static char *
+redacted_remedy(enum health_code code, const char *subject)
+{
+    const struct health_kind *kind = &health_kinds[code];
+    AUTO_FREE char *commands = remedy_commands(kind->remedy, nullptr);
+    bool has_gap = kind->scope == SCOPE_FOLDER && strchr(kind->remedy, '@');
+
+    for (const char *at = commands; *at; at++)
+        has_gap |= strspn(at, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") > 2;
+    if (has_gap)
+        return memory_print(ASK_ADMINISTRATOR ", whose status has the exact command");
+    AUTO_FREE char *remedy = health_remedy(code, subject, nullptr);
+
+    return memory_print(ASK_ADMINISTRATOR ". The usual step: %s", remedy);
+}
+
 static void
 add_redacted(struct health *self, const struct health_item *item, enum health_code code)
 {
     const struct health_kind *kind = &health_kinds[code];
     const char *subject = kind->scope == SCOPE_FOLDER ? "" : item->subject;
-    char *remedy = health_remedy(code, kind->scope == SCOPE_FOLDER ? "URI" : subject, NULL);
+    char *remedy = redacted_remedy(code, subject);
     char *text = code == HEALTH_BACKUP_AWAY /* has the date for the remedy, and names no file */
         ? memory_print("%s", item->text)
         : memory_print("%s%s%.*s", subject, *subject ? ": " : "", (int) strlen(kind->meaning) - 1,

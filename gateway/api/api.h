@@ -22,6 +22,9 @@ void content_abstract(struct request *);
 void content_overview(struct request *);
 void content_write(struct request *);
 
+/* find.c */
+void fs_find(struct request *);
+
 /* fs.c */
 void fs_ls(struct request *);
 void fs_tree(struct request *);
@@ -40,6 +43,7 @@ void search_grep(struct request *);
 void sync_status(struct request *);
 void sync_retry(struct request *);
 void sync_pause_resume(struct request *);
+bool sync_may_pause(const struct request *); /* for an administrator; not a handler */
 void sync_scan(struct request *);
 void sync_status_of_path(struct request *);
 void sync_retry_of_path(struct request *);
@@ -53,6 +57,13 @@ void constant_result(struct request *);
 void tasks_list(struct request *);
 void tasks_one(struct request *);
 void unsupported(struct request *);
+
+/* timeline.c */
+void fs_timeline(struct request *);
+
+/* undo.c */
+void fs_undo(struct request *);
+void fs_protection(struct request *);
 
 /* versions.c */
 void fs_versions(struct request *);

@@ -163,6 +163,13 @@ retry(struct request *request, const char *uri)
             (json_int_t) result.count, "failed", 0, "skipped", 0, "results"));
 }
 
+bool
+sync_may_pause(const struct request *request)
+{
+    return request->identity.role == ROLE_ROOT ||
+        strcmp(request->identity.account, request->gateway->conf->default_account) == 0;
+}
+
 void
 sync_pause_resume(struct request *request)
 {
@@ -171,8 +178,7 @@ sync_pause_resume(struct request *request)
 
     if (!request_text(request, "backup", &backup))
         return;
-    if (request->identity.role != ROLE_ROOT &&
-        strcmp(request->identity.account, request->gateway->conf->default_account) != 0) {
+    if (!sync_may_pause(request)) {
         answer_error(request, CAUSE_PERMISSION_DENIED, NULL,
             "a backup serves all accounts: use the root key, or an administrator of the default "
             "account");

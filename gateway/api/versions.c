@@ -6,39 +6,36 @@
  */
 
 #include "base/clock.h"
-#include "base/health/remedy.h"
 #include "base/memory.h"
-#include "base/names/shell.h"
 #include "client/backups/rollback.h"
 #include "client/batch.h"
 #include "client/change.h"
 #include "client/folder.h"
 #include "gateway/api/api.h"
+#include "gateway/api/inquiry.h"
 #include "gateway/core/context.h"
 #include "gateway/http/stream.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/sessions.h"
 #include "gateway/users/access.h"
+#include "gateway/wire/name_match.h"
 #include "gateway/wire/text.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 enum { VERSIONS_MAX = 100, NAMES_MAX = 10000 };
 
 struct past {
-    struct request *request;
-    const char *uri;
-    char path[PATH_BYTES_MAX + 1];
+    struct inquiry inquiry;
+    const char *pattern; /* for the names of deleted files */
     struct earlier_listing listing;
     struct knarr_result result;
-    json_t *list, *problems;
+    json_t *list;
     struct rollback rollback;
     struct batch *batch;         /* for the small files of a directory */
     uint64_t restored;           /* files of a directory */
     struct knarr_result failure; /* of one of them */
-    bool has_versions;           /* a backup that keeps some has answered, or a promoted primary */
     bool is_answered;
 };
 
@@ -46,54 +43,34 @@ struct past {
 static bool
 past_init(struct past *self, struct request *request)
 {
-    const struct identity *who = &request->identity;
-    struct report report;
-
-    *self = (struct past){ .request = request,
-        .listing = { .time.at_ns = clock_wall_ns(), .path = self->path, .context = self } };
-    if (!request_text(request, "uri", &self->uri))
+    *self = (struct past){ .listing = { .path = self->inquiry.path, .context = self } };
+    if (!inquiry_init(&self->inquiry, request))
         return false;
-    if (uri_to_path(view_of(self->uri), view_of(who->account), view_of(who->user), self->path,
-            &report) == DONE)
-        return true;
-    answer_error(request, report.cause, NULL, "%s", report.text);
-    return false;
+    self->listing.time.at_ns = self->inquiry.now_ns;
+    return true;
 }
 
 static void
-note_backup(void *context, const struct earlier_backup *backup)
+past_fini(struct past *self)
 {
-    struct past *self = context;
-
-    self->has_versions |= backup->keep_days > 0;
-    if (*backup->failure)
-        json_object_set_new(self->problems, backup->name, text_json(backup->failure));
+    inquiry_fini(&self->inquiry);
 }
 
 static void
-answer_list(struct request *request, enum history_rows rows,
-    bool (*add)(void *, const struct earlier_entry *), size_t limit)
+answer_list(struct past *self,
+    enum knarr_outcome (*list)(struct knarr *, struct earlier_listing *, struct knarr_result *),
+    size_t limit)
 {
-    struct past self;
-
-    if (!past_init(&self, request))
-        return;
-    self.list = json_array();
-    self.problems = json_object();
-    self.listing.scope = rows == ROWS_ALL ? SCOPE_PATH : SCOPE_CHILDREN;
-    self.listing.rows = rows;
-    self.listing.on_entry = add;
-    self.listing.on_backup = note_backup;
-    (rows == ROWS_ALL ? earlier_list : earlier_list_deleted)(request->knarr, &self.listing,
-        &self.result);
-    if (!self.is_answered)
-        answer_outcome(request, &self.result, self.uri,
-            json_pack("{s:O, s:b, s:O, s:b}", "entries", self.list, "has_more",
-                json_array_size(self.list) == limit, "unseen", self.problems, "has_versions",
-                self.has_versions));
-    knarr_result_clear(&self.result);
-    json_decref(self.list);
-    json_decref(self.problems);
+    self->list = json_array();
+    self->listing.on_backup = inquiry_note_backup;
+    list(self->inquiry.request->knarr, &self->listing, &self->result);
+    if (!self->is_answered)
+        answer_outcome(self->inquiry.request, &self->result, self->inquiry.uri,
+            json_pack("{s:O, s:b, s:O, s:b}", "entries", self->list, "has_more",
+                json_array_size(self->list) == limit, "unseen", self->inquiry.unseen,
+                "has_versions", self->inquiry.keep_days > 0));
+    knarr_result_clear(&self->result);
+    json_decref(self->list);
 }
 
 static bool
@@ -102,46 +79,94 @@ add_version(void *context, const struct earlier_entry *found)
     struct past *self = context;
 
     json_array_append_new(self->list,
-        json_pack("{s:o, s:b, s:I, s:o}", "since_ns", json_sprintf("%" PRIu64, found->since_ns),
-            "removed", !found->exists || found->entry.is_directory, "size",
-            (json_int_t) found->entry.size, "backups", text_json(found->backups)));
+        json_pack("{s:o, s:b, s:I, s:o}", "since_ns", inquiry_time(found->since_ns), "removed",
+            !found->exists || found->entry.is_directory, "size", (json_int_t) found->entry.size,
+            "backups", text_json(found->backups)));
     return json_array_size(self->list) < VERSIONS_MAX;
 }
 
 void
 fs_versions(struct request *request)
 {
-    answer_list(request, ROWS_ALL, add_version, VERSIONS_MAX);
+    [[gnu::cleanup(past_fini)]] struct past self;
+
+    if (!past_init(&self, request))
+        return;
+    self.listing.rows = ROWS_ALL;
+    self.listing.on_entry = add_version;
+    answer_list(&self, earlier_list, VERSIONS_MAX);
+}
+
+static bool
+is_wanted(const struct past *self, const struct earlier_entry *found)
+{
+    return inquiry_shows(&self->inquiry, found->entry.uri) &&
+        name_matches(self->pattern, strrchr(found->path, '/') + 1);
 }
 
 static bool
 add_deleted(void *context, const struct earlier_entry *found)
 {
     struct past *self = context;
-    const char *uri = found->entry.uri;
 
-    if (access_shows(self->request, uri))
-        self->is_answered |= !answer_add_item(self->request, self->list,
-            json_pack("{s:o, s:b}", "uri", text_json(uri), "isDir", found->entry.is_directory));
+    if (is_wanted(self, found))
+        self->is_answered |= !answer_add_item(self->inquiry.request, self->list,
+            json_pack("{s:o, s:b, s:I, s:o}", "uri", text_json(found->entry.uri), "isDir",
+                found->entry.is_directory, "size", (json_int_t) found->entry.size, "since_ns",
+                inquiry_time(found->since_ns)));
     return !self->is_answered && json_array_size(self->list) < NAMES_MAX;
+}
+
+/* For a whole tree, earlier_list_deleted() would hold all present names, so we look up each match. */
+static bool
+add_if_deleted(void *context, const struct earlier_entry *found)
+{
+    struct past *self = context;
+    enum presence presence;
+
+    if (!found->exists || !is_wanted(self, found))
+        return true;
+    presence = presence_of(self->inquiry.request->knarr, found->entry.uri, &self->failure);
+    if (presence == IS_UNKNOWN) {
+        answer_failure(self->inquiry.request, &self->failure, found->entry.uri);
+        self->is_answered = true;
+    }
+    return presence == IS_ABSENT ? add_deleted(self, found) : !self->is_answered;
 }
 
 void
 fs_deleted(struct request *request)
 {
-    answer_list(request, ROWS_LAST, add_deleted, NAMES_MAX);
+    [[gnu::cleanup(past_fini)]] struct past self;
+    bool is_recursive = false;
+
+    if (!past_init(&self, request))
+        return;
+    self.pattern = "";
+    if (!request_flag(request, "recursive", &is_recursive) ||
+        !request_option(request, "name", &self.pattern))
+        return;
+    if (strlen(self.pattern) > NAME_PATTERN_BYTES_MAX) {
+        answer_error(request, CAUSE_INVALID_ARGUMENT, nullptr, "name may have at most %zu bytes",
+            NAME_PATTERN_BYTES_MAX);
+        return;
+    }
+    self.listing.scope = is_recursive ? SCOPE_TREE : SCOPE_CHILDREN;
+    self.listing.rows = ROWS_ENDED;
+    self.listing.on_entry = is_recursive ? add_if_deleted : add_deleted;
+    answer_list(&self, is_recursive ? earlier_list : earlier_list_deleted, NAMES_MAX);
 }
 
 void
 fs_watched(struct request *request)
 {
     struct folders folders = { NULL, 0 };
-    struct past self;
+    [[gnu::cleanup(past_fini)]] struct past self;
 
     if (!past_init(&self, request))
         return;
     self.list = json_array();
-    folders_ask(request->knarr, self.uri, FOLDER_LIST, &folders, &self.result);
+    folders_ask(request->knarr, self.inquiry.uri, FOLDER_LIST, &folders, &self.result);
     for (size_t i = 0; i < folders.count; i++) {
         char *uri = request_canonical(request, folders.at[i].uri);
 
@@ -150,51 +175,24 @@ fs_watched(struct request *request)
         free(uri);
     }
     folders_fini(&folders);
-    answer_outcome(request, &self.result, self.uri, self.list);
+    answer_outcome(request, &self.result, self.inquiry.uri, self.list);
 }
 
 /* ---- a deleted directory ------------------------------------------------------------------- */
 
-/* Return the command that puts the directory back into its watched folder, or null. */
-static json_t *
-command_json(const struct past *self)
-{
-    const struct identity *who = &self->request->identity;
-    struct folders folders = { NULL, 0 };
-    char top[PATH_BYTES_MAX + 1];
-    struct knarr_result result;
-    json_t *json = json_null();
-
-    folders_ask(self->request->knarr, self->uri, FOLDER_LIST, &folders, &result);
-    if (folders.count == 1 && who->role >= ROLE_ADMIN && /* a user is told no local paths */
-        uri_to_path(view_of(folders.at->uri), view_of(who->account), view_of(who->user), top,
-            &(struct report){ CAUSE_NONE, "" }) == DONE) {
-        char *local = folder_local_path(folders.at, top, self->path);
-        char *plain = memory_print(CMD "knarr restore %s" CMD_END, shell_word(local).text);
-        char *command = remedy_adapt(plain, REMEDY_ONE_LINE);
-
-        json = text_json(command);
-        free(command);
-        free(plain);
-        free(local);
-    }
-    knarr_result_clear(&result);
-    folders_fini(&folders);
-    return json;
-}
-
 void
 fs_deletion(struct request *request)
 {
-    struct past self;
+    [[gnu::cleanup(past_fini)]] struct past self;
     struct earlier_deletion deletion;
 
     if (!past_init(&self, request))
         return;
-    deletion = earlier_before_deletion(request->knarr, self.listing.time, self.path, &self.result);
-    answer_outcome(request, &self.result, self.uri,
-        json_pack("{s:o, s:I, s:o}", "since_ns", json_sprintf("%" PRIu64, deletion.at_ns),
-            "left_out", (json_int_t) deletion.left_out, "command", command_json(&self)));
+    deletion =
+        earlier_before_deletion(request->knarr, self.listing.time, self.inquiry.path, &self.result);
+    answer_outcome(request, &self.result, self.inquiry.uri,
+        json_pack("{s:o, s:I, s:o}", "since_ns", inquiry_time(deletion.at_ns), "left_out",
+            (json_int_t) deletion.left_out, "command", inquiry_command(&self.inquiry, "")));
 }
 
 /* ---- one version --------------------------------------------------------------------------- */
@@ -222,10 +220,10 @@ answer_version(struct past *self, struct knarr *reader,
 {
     self->listing.on_entry = on_entry;
     if (!reader || earlier_list(reader, &self->listing, &self->result) != KNARR_DONE)
-        answer_outcome(self->request, &self->result, self->uri, json_null());
+        answer_outcome(self->inquiry.request, &self->result, self->inquiry.uri, json_null());
     else if (!self->is_answered)
-        answer_error(self->request, CAUSE_NOT_FOUND, NULL, "%.400s was not a file at that time",
-            self->uri);
+        answer_error(self->inquiry.request, CAUSE_NOT_FOUND, NULL,
+            "%.400s was not a file at that time", self->inquiry.uri);
 }
 
 struct download {
@@ -291,8 +289,8 @@ download_version(void *context, const struct earlier_entry *found)
     download->path = view_dup(view_of(found->path));
     download->size = found->entry.size;
     bytes_add(&download->row, found->row);
-    answer_attachment(self->request, strrchr(found->path, '/') + 1);
-    answer_stream(self->request, 200, "application/octet-stream",
+    answer_attachment(self->inquiry.request, strrchr(found->path, '/') + 1);
+    answer_stream(self->inquiry.request, 200, "application/octet-stream",
         &(struct stream){ download_more, download_free, download, .size = download->size });
     return true;
 }
@@ -300,7 +298,7 @@ download_version(void *context, const struct earlier_entry *found)
 void
 fs_version(struct request *request)
 {
-    struct past self;
+    [[gnu::cleanup(past_fini)]] struct past self;
 
     if (version_init(&self, request))
         answer_version(&self, request->knarr, download_version);
@@ -371,7 +369,8 @@ restore_missing(void *context, const struct earlier_entry *found)
     struct past *self = context;
     struct knarr_result result;
 
-    if (!found->exists || !*found->entry.uri || !access_shows(self->request, found->entry.uri))
+    if (!found->exists || !*found->entry.uri ||
+        !access_shows(self->inquiry.request, found->entry.uri))
         return true;
     if (found->entry.is_directory) {
         rollback_directory(&self->rollback, found, &result);
@@ -388,20 +387,20 @@ restore_missing(void *context, const struct earlier_entry *found)
 static void
 restore_directory(struct past *self, const struct earlier_entry *directory)
 {
-    struct earlier_listing tree = { self->listing.time, self->path, SCOPE_TREE, restore_missing,
-        .context = self };
+    struct earlier_listing tree = { self->listing.time, self->inquiry.path, SCOPE_TREE,
+        restore_missing, .context = self };
     struct knarr_result listed, ignored;
 
     self->rollback.overwrites = false;
-    self->batch = gateway_batch_new(self->request->gateway, self->rollback.writer);
+    self->batch = gateway_batch_new(self->inquiry.request->gateway, self->rollback.writer);
     restore_missing(self, directory);
     earlier_list(self->rollback.reader, &tree, &listed);
     batch_run(self->batch);
     batch_free(&self->batch);
     rollback_finish(&self->rollback, &ignored);
-    answer_outcome(self->request, listed.outcome == KNARR_DONE ? &self->failure : &listed,
-        self->uri,
-        json_pack("{s:o, s:I, s:b}", "uri", text_json(self->uri), "files",
+    answer_outcome(self->inquiry.request, listed.outcome == KNARR_DONE ? &self->failure : &listed,
+        self->inquiry.uri,
+        json_pack("{s:o, s:I, s:b}", "uri", text_json(self->inquiry.uri), "files",
             (json_int_t) self->restored, "is_uncertain", tree.is_uncertain));
     knarr_result_clear(&self->failure);
     knarr_result_clear(&listed);
@@ -428,14 +427,15 @@ restore_version(void *context, const struct earlier_entry *found)
     rollback_finish(&self->rollback, &ignored);
     knarr_result_clear(&ignored);
     if (action == ROLLBACK_KEEP_DIRECTORY)
-        answer_error(self->request, CAUSE_CONFLICT, NULL, "%.400s is a folder now", self->uri);
+        answer_error(self->inquiry.request, CAUSE_CONFLICT, NULL, "%.400s is a folder now",
+            self->inquiry.uri);
     else if (action == ROLLBACK_KEEP_ONLY_COPY)
-        answer_error(self->request, CAUSE_CONFLICT, NULL,
+        answer_error(self->inquiry.request, CAUSE_CONFLICT, NULL,
             "No backup has the present version, which would be lost. "
             "Wait for the backups, or rename the file first");
     else
-        answer_outcome(self->request, &result, self->uri,
-            json_pack("{s:o}", "uri", text_json(self->uri)));
+        answer_outcome(self->inquiry.request, &result, self->inquiry.uri,
+            json_pack("{s:o}", "uri", text_json(self->inquiry.uri)));
     knarr_result_clear(&result);
     return true;
 }
@@ -444,7 +444,7 @@ void
 fs_restore(struct request *request)
 {
     const struct identity *who = &request->identity;
-    struct past self;
+    [[gnu::cleanup(past_fini)]] struct past self;
     struct knarr *reader;
 
     if (!version_init(&self, request))

@@ -15,8 +15,8 @@
 #include "gateway/metrics/s3_requests.h"
 #include "gateway/metrics/traffic.h"
 #include "gateway/monitor/monitor.h"
+#include "gateway/monitor/verdict.h"
 #include "gateway/request/answer.h"
-#include "gateway/server/private.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -325,8 +325,10 @@ metrics(struct request *request)
     const bool is_up = view->is_up;
 
     if (is_up) {
+        [[gnu::cleanup(health_fini)]] struct health verdict = verdict_for(request, view);
+
         print_states(&out, view);
-        print_health(&out, monitor_health(view, private_shows_all(request)));
+        print_health(&out, &verdict);
         print_findings(&out, view);
         print_numbers(&out, view);
         print_reads(&out, view);

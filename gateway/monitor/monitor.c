@@ -9,7 +9,9 @@
 #include "client/folder.h"
 #include "client/news.h"
 #include "gateway/monitor/page_scan.h"
+#include "gateway/monitor/verdict.h"
 
+#include <dirent.h>
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -48,6 +50,8 @@ struct server_state { /* to one request */
     struct folders folders;
     struct knarr_backup_status statuses[BACKUPS_MAX];
     size_t count;
+    size_t accounts;
+    char account[NAME_BYTES_MAX + 1]; /* the last one */
 };
 
 static const char *
@@ -131,6 +135,30 @@ ask_counters(struct knarr *knarr)
     return counters;
 }
 
+/* Count the accounts if verdict.h needs them; else the disk may sleep. In a bucket, we find none. */
+static void
+count_accounts(const struct conf *conf, struct server_state *answer)
+{
+    bool is_needed = false;
+    DIR *top;
+
+    for (size_t i = 0; i < answer->health.count; i++)
+        is_needed |= verdict_may_name_file(&answer->health.items[i]);
+    top = is_needed && conf->primary.place ? opendir(conf->primary.place) : nullptr;
+    if (!top)
+        return;
+    for (const struct dirent *entry; (entry = readdir(top));) {
+        if (entry->d_name[0] == '.' || entry->d_type == DT_REG ||
+            strcmp(entry->d_name, GATEWAY_ACCOUNT) == 0 ||
+            name_is_internal(view_of(entry->d_name), true) ||
+            name_belongs_to_system(view_of(entry->d_name)))
+            continue;
+        snprintf(answer->account, sizeof answer->account, "%s", entry->d_name);
+        answer->accounts++;
+    }
+    closedir(top);
+}
+
 /* ---- the state for requests -------------------------------------------------------------- */
 
 static const struct space *
@@ -193,8 +221,10 @@ ask_server(const struct monitor *self, struct knarr *knarr, struct server_state 
     if (ready_lag_ms > 0 &&
         health_fetch(knarr, ready_lag_ms, &answer->ready_health, result) != KNARR_DONE)
         return;
-    if (health_fetch(knarr, 0, &answer->health, result) == KNARR_DONE)
-        answer->counters = ask_counters(knarr);
+    if (health_fetch(knarr, 0, &answer->health, result) != KNARR_DONE)
+        return;
+    answer->counters = ask_counters(knarr);
+    count_accounts(self->conf, answer);
 }
 
 static void
@@ -216,12 +246,11 @@ refresh(struct monitor *self, struct knarr **knarr)
     counters_fini(&self->view.counters);
     folders_fini(&self->folders);
     health_fini(&self->view.health);
-    health_fini(&self->view.redacted);
     health_fini(&self->ready_health);
     self->view.counters = answer.counters;
     self->folders = answer.folders;
     self->view.health = health_adapt(&answer.health);
-    self->view.redacted = health_redact(&answer.health);
+    strcpy(self->view.only_account, answer.accounts == 1 ? answer.account : "");
     health_fini(&answer.health);
     self->ready_health = answer.ready_health;
     self->view.is_up = *knarr && result.outcome == KNARR_DONE;
@@ -338,7 +367,6 @@ monitor_start(const struct conf *conf, const struct knarr_identity *identity, st
         .server = self->server,
         .primary = &self->primary,
         .backups = self->backups };
-    self->view.redacted = health_redact(&silence);
     health_fini(&silence);
     self->view.folders = &self->folders;
     space_init(&self->primary, &conf->primary);
@@ -388,12 +416,6 @@ void
 monitor_unlock(struct monitor *self)
 {
     mutex_unlock(&self->mutex);
-}
-
-const struct health *
-monitor_health(const struct monitor_view *view, bool is_operator)
-{
-    return is_operator ? &view->health : &view->redacted;
 }
 
 bool

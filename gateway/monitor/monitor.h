@@ -15,6 +15,7 @@
  */
 
 #include "base/health/health.h"
+#include "base/names/path.h"
 #include "client/knarr.h"
 #include "conf/conf.h"
 #include "gateway/monitor/samples.h"
@@ -35,10 +36,11 @@ struct counters {
 };
 
 struct monitor_view {
-    bool is_up;             /* the server has answered the last request */
-    const char *server;     /* the server's program and version, or "" */
-    struct health health;   /* the problems and notes, also if the server is not up */
-    struct health redacted; /* the same, without the names of files */
+    bool is_up;           /* the server has answered the last request */
+    const char *server;   /* the server's program and version, or "" */
+    struct health health; /* the problems and notes, also if the server is not up */
+    /* The account that has all files. "": there are several, or no item of `health` makes us ask. */
+    char only_account[NAME_BYTES_MAX + 1];
     struct knarr_primary_status primary_status;
     struct counters counters;      /* empty if the server has sent none */
     const struct folders *folders; /* empty if the server is not up */
@@ -62,9 +64,6 @@ bool monitor_await(struct monitor *, bool may_wait);
 /* Lock the last answer until monitor_unlock(): do not block before that call. */
 const struct monitor_view *monitor_lock(struct monitor *);
 void monitor_unlock(struct monitor *);
-
-/* Return the problems and notes for a user.  Only the operator sees the names of all accounts. */
-const struct health *monitor_health(const struct monitor_view *, bool is_operator);
 
 /*
  * Return true if a backup lags more than ready_max_lag_s allows.  Then `reason` names the backup.

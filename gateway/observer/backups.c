@@ -7,9 +7,12 @@
 #include "client/backups/lag.h"
 #include "client/backups/numbers.h"
 #include "client/folder.h"
+#include "gateway/api/api.h"
+#include "gateway/api/inquiry.h"
 #include "gateway/core/context.h"
 #include "gateway/monitor/monitor.h"
 #include "gateway/monitor/page_scan.h"
+#include "gateway/monitor/verdict.h"
 #include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/private.h"
@@ -138,6 +141,34 @@ health_json(const struct health *health)
         (json_int_t) health->backups, "pending", (json_int_t) health->pending, "items", items);
 }
 
+/*
+ * Give each alarm the URI of its folder and the time of its undo, if the caller may open that folder.
+ * A user's alarm has no subject, and stands for all folders.
+ */
+static void
+link_alarms(const struct request *request, const struct folders *folders, json_t *items)
+{
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        json_t *item = json_array_get(items, i);
+        const char *subject = text_in(json_object_get(item, "subject"));
+
+        if (health_code_find(view_of(text_in(json_object_get(item, "code")))) !=
+            HEALTH_FOLDER_LOST_FILES)
+            continue;
+        for (size_t j = 0; j < folders->count; j++) {
+            const struct folder *folder = &folders->at[j];
+
+            if (folder->state.lost > 0 && folder->state.before_loss_ns > 0 &&
+                (*subject ? strcmp(subject, folder->uri) == 0
+                          : request->identity.role < ROLE_ADMIN) &&
+                verdict_reaches_folder(request, folder->uri))
+                json_object_update_new(item,
+                    json_pack("{s:o, s:o}", "uri", text_json(folder->uri), "undo_ns",
+                        inquiry_time(folder->state.before_loss_ns)));
+        }
+    }
+}
+
 /* Return true if a backup may be complete without some files. */
 static bool
 has_rules(const struct conf *conf)
@@ -146,13 +177,15 @@ has_rules(const struct conf *conf)
 }
 
 static json_t *
-folders_json(const struct folders *folders)
+folders_json(const struct request *request, const struct folders *folders)
 {
     json_t *json = json_array();
 
     for (size_t i = 0; i < folders->count; i++) {
         const struct folder *folder = &folders->at[i];
 
+        if (!verdict_reaches_folder(request, folder->uri))
+            continue;
         json_array_append_new(json,
             json_pack("{s:o, s:o, s:s, s:b, s:I}", "path", text_json(folder->directory), "uri",
                 text_json(folder->uri), "state", folder_state_name(folder), "copy",
@@ -162,13 +195,13 @@ folders_json(const struct folders *folders)
     return json;
 }
 
-/* Return the command from which the page makes its hints. Only root learns the path of ov.conf. */
+/* Return the command from which the page makes its hints. A user learns no path of ov.conf. */
 static json_t *
 command_json(enum role role)
 {
     char *command = remedy_adapt(CMD "knarr status" CMD_END, REMEDY_ONE_LINE);
     json_t *json =
-        text_json(role == ROLE_ROOT || !strstr(command, " --config") ? command : "knarr status");
+        text_json(role >= ROLE_ADMIN || !strstr(command, " --config") ? command : "knarr status");
 
     free(command);
     return json;
@@ -176,11 +209,13 @@ command_json(enum role role)
 
 /* Return facts about the machine and about all accounts. */
 static json_t *
-admin_json(const struct conf *conf, const struct monitor_view *view)
+admin_json(const struct request *request, const struct monitor_view *view)
 {
+    const struct conf *conf = request->gateway->conf;
     json_t *addresses = json_pack("{s:o}", "primary", address_json(&conf->primary));
-    json_t *json = json_pack("{s:o, s:o, s:o}", "addresses", addresses, "scan", page_scan_json(),
-        "folders", folders_json(view->folders));
+    json_t *json =
+        json_pack("{s:o, s:o, s:o, s:b}", "addresses", addresses, "scan", page_scan_json(),
+            "folders", folders_json(request, view->folders), "may_pause", sync_may_pause(request));
 
     for (size_t i = 0; i < conf->backup_count; i++)
         json_object_set_new(addresses, conf->backups[i].name, address_json(&conf->backups[i]));
@@ -199,15 +234,16 @@ void
 observer_backups(struct request *request)
 {
     const struct monitor_view *view = monitor_lock(request->gateway->monitor);
+    [[gnu::cleanup(health_fini)]] struct health verdict = verdict_for(request, view);
     json_t *backups = json_array(), *all;
 
     for (size_t i = 0; i < view->count; i++)
         json_array_append_new(backups,
             backup_json(view->backups[i], &view->health, private_shows_all(request)));
     all = json_pack("{s:b, s:b, s:o, s:s, s:o, s:o}", "is_up", view->is_up, "has_rules",
-        has_rules(request->gateway->conf), "health",
-        health_json(monitor_health(view, private_shows_all(request))), "server", view->server,
+        has_rules(request->gateway->conf), "health", health_json(&verdict), "server", view->server,
         "primary", space_json(view->primary), "backups", backups);
+    link_alarms(request, view->folders, json_object_get(json_object_get(all, "health"), "items"));
     json_object_set_new(all, "primary_faults",
         json_integer((json_int_t) view->primary_status.faults));
     json_object_set_new(all, "primary_scanned_s",
@@ -217,7 +253,7 @@ observer_backups(struct request *request)
         json_pack("{s:b, s:b}", "may_write", request->identity.role >= ROLE_USER, "is_admin",
             request->identity.role >= ROLE_ADMIN));
     if (request->identity.role >= ROLE_ADMIN)
-        json_object_set_new(all, "admin", admin_json(request->gateway->conf, view));
+        json_object_set_new(all, "admin", admin_json(request, view));
     monitor_unlock(request->gateway->monitor);
     answer_result(request, all);
 }
@@ -225,7 +261,7 @@ observer_backups(struct request *request)
 /* ---- the last hour ----------------------------------------------------------------------- */
 
 /*
- * Return the lag and the copied changes of each step.  Steps begin at fixed samples, so the chart
+ * Return the lag and the copied changes of each step.  Steps begin at fixed samples, so a chart
  * does not flicker between two answers.
  */
 static json_t *

@@ -15,9 +15,9 @@
 #include "client/backups/lag.h"
 #include "gateway/core/context.h"
 #include "gateway/monitor/monitor.h"
+#include "gateway/monitor/verdict.h"
 #include "gateway/observer/observer.h"
 #include "gateway/request/answer.h"
-#include "gateway/server/private.h"
 #include "gateway/wire/text.h"
 
 #include <inttypes.h>
@@ -114,7 +114,8 @@ static json_t *
 components(const struct request *request, const struct monitor_view *view, json_t *errors)
 {
     json_t *all = json_object();
-    const struct health *health = monitor_health(view, private_shows_all(request));
+    [[gnu::cleanup(health_fini)]] struct health verdict = verdict_for(request, view);
+    const struct health *health = &verdict;
 
     for (size_t i = 0; i < health->count && health->items[i].is_problem; i++)
         json_array_append_new(errors,

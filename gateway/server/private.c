@@ -64,15 +64,21 @@ private_may_cover(const struct conf *conf, const char *path)
 }
 
 bool
-private_shows_all(const struct request *request)
+private_is_closed(const struct request *request, const char *path)
 {
     const struct identity *who = &request->identity;
     [[gnu::cleanup(bytes_free)]] struct bytes all = {}, closed = {};
 
-    if (who->role != ROLE_ROOT || privacy_reaches_all(who->visitor))
-        return who->role == ROLE_ROOT;
-    if (!privacy_read(request->gateway->conf->workspace, &all))
+    if (privacy_reaches_all(who->visitor))
         return false;
+    if (!privacy_read(request->gateway->conf->workspace, &all))
+        return true;
     closed = privacy_closed(bytes_view(&all), who->visitor, who->account, who->user);
-    return closed.length == 0;
+    return path ? privacy_top_of(bytes_view(&closed), view_of(path)) != nullptr : closed.length > 0;
+}
+
+bool
+private_shows_all(const struct request *request)
+{
+    return request->identity.role == ROLE_ROOT && !private_is_closed(request, nullptr);
 }

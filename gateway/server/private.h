@@ -12,6 +12,8 @@
 
 /* Return true if the path may be within anybody's private copy. */
 bool private_may_cover(const struct conf *, const char *path);
+/* Return true if the path, or with NULL any path, is in a copy that is closed to the request. May block. */
+bool private_is_closed(const struct request *, const char *path);
 /* Return true for the role root, unless a private copy is closed to the request. May block. */
 bool private_shows_all(const struct request *);
 

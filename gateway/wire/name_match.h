@@ -9,6 +9,11 @@
  * `*` must reach the end of the name, so that "*.c" does not find "page.css".
  */
 
+#include <stddef.h>
+
+/* Refuse a longer pattern: it would cost time for each name of a tree. */
+constexpr size_t NAME_PATTERN_BYTES_MAX = 1000;
+
 /* `name` is the last part of a path, without a URI's escapes. The empty pattern matches all. */
 bool name_matches(const char *pattern, const char *name);
 

@@ -119,7 +119,7 @@ def test_the_page_finds_and_restores_the_versions(site):
     site.knarr("promote", "new", "--yes")
     site.knarr("backup", "remove", "former-primary", "--force")
     await_gateway(site)
-    has(get(site, "fs/deleted", uri=R).result()["entries"], {"uri": R + "letter", "isDir": False})
+    has([(entry["uri"], entry["isDir"]) for entry in get(site, "fs/deleted", uri=R).result()["entries"]], (R + "letter", False))
     found = get(site, "fs/versions", uri=R + "letter").result()
     version = found["entries"][1]
     same((found["has_versions"], version["backups"]), (True, "primary"))

@@ -23,7 +23,7 @@ def brings_back(site, name, key=""):
         return post(site, "fs/restore", key, uri=uri, since_ns=version["since_ns"])
 
     def deleted(folder):
-        return get(site, "fs/deleted", key, uri=folder).result()["entries"]
+        return [{name: entry[name] for name in ("uri", "isDir")} for entry in get(site, "fs/deleted", key, uri=folder).result()["entries"]]
 
     for content in (large, "", "third"):
         site.knarr("put", "-", uri, "--wait", stdin=content.encode())
