@@ -14,7 +14,7 @@
 #include "gateway/api/api.h"
 #include "gateway/api/inquiry.h"
 #include "gateway/core/context.h"
-#include "gateway/http/stream.h"
+#include "gateway/files/version.h"
 #include "gateway/request/answer.h"
 #include "gateway/server/presence.h"
 #include "gateway/server/sessions.h"
@@ -226,72 +226,15 @@ answer_version(struct past *self, struct knarr *reader,
             "%.400s was not a file at that time", self->inquiry.uri);
 }
 
-struct download {
-    char *path;
-    struct bytes row;
-    uint64_t offset, size;
-    struct bytes piece; /* borrows the buffer of the stream */
-};
-
-static bool
-take_piece(void *download, const void *bytes, size_t length, uint64_t size)
-{
-    struct bytes *piece = &((struct download *) download)->piece;
-
-    (void) size;
-    if (length > piece->capacity - piece->length)
-        return false;
-    memcpy(piece->at + piece->length, bytes, length);
-    piece->length += length;
-    return true;
-}
-
-static ssize_t
-download_more(struct request *request, void *download, char *into, size_t capacity)
-{
-    struct download *self = download;
-    const struct earlier_entry version = { .path = self->path, .row = bytes_view(&self->row) };
-    struct knarr_result result;
-
-    if (self->offset >= self->size)
-        return 0;
-    self->piece = (struct bytes){ .at = into, .capacity = capacity };
-    if (earlier_get(request->knarr, &version, NULL, EARLIER_STREAM, self->offset, capacity,
-            take_piece, self, &result) != KNARR_DONE) {
-        answer_failure(request, &result, NULL);
-        return -1;
-    }
-    knarr_result_clear(&result);
-    self->offset += self->piece.length;
-    return (ssize_t) self->piece.length;
-}
-
-static void
-download_free(void *download)
-{
-    struct download *self = download;
-
-    free(self->path);
-    bytes_free(&self->row);
-    free(self);
-}
-
 static bool
 download_version(void *context, const struct earlier_entry *found)
 {
     struct past *self = context;
-    struct download *download;
 
     if (!found->exists || found->entry.is_directory)
         return true;
     self->is_answered = true;
-    download = memory_new(sizeof *download);
-    download->path = view_dup(view_of(found->path));
-    download->size = found->entry.size;
-    bytes_add(&download->row, found->row);
-    answer_attachment(self->inquiry.request, strrchr(found->path, '/') + 1);
-    answer_stream(self->inquiry.request, 200, "application/octet-stream",
-        &(struct stream){ download_more, download_free, download, .size = download->size });
+    answer_version_of_file(self->inquiry.request, found, self->listing.time.at_ns);
     return true;
 }
 
