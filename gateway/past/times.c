@@ -9,6 +9,7 @@
 
 /* The days in which a backup was away, or held by an alarm, do not count towards keep_days. */
 constexpr uint64_t FURTHER_DAYS_MAX = 366;
+constexpr uint64_t DAY_NS = 86400 * MTIME_SECOND;
 constexpr size_t NAME_BYTES = 32;
 
 /* ---- one time ------------------------------------------------------------------------------- */
@@ -25,6 +26,22 @@ parse_month(const char *text, struct period *month)
     month->first_ns = (uint64_t) timegm(&parts) * MTIME_SECOND;
     parts.tm_mon++;
     month->last_ns = ((uint64_t) timegm(&parts) * MTIME_SECOND) - 1;
+    return true;
+}
+
+/* Like moment_parse_period(), but "2027-01-08Z" is that day in UTC. */
+static bool
+parse_period(const char *text, uint64_t now_ns, struct period *period)
+{
+    constexpr int day_bytes = sizeof "2027-01-08" - 1;
+    char start[NAME_BYTES];
+
+    if (strlen(text) != day_bytes + 1 || text[day_bytes] != 'Z')
+        return moment_parse_period(text, now_ns, period);
+    snprintf(start, sizeof start, "%.*sT00:00:00Z", day_bytes, text);
+    if (!moment_parse_period(start, now_ns, period))
+        return false;
+    period->last_ns = period->first_ns + DAY_NS - 1;
     return true;
 }
 
@@ -49,7 +66,7 @@ past_time_parse(struct request *request, const char *text, enum cause cause, str
     struct period period;
     const bool is_month = parse_month(text, &period);
 
-    if (!is_month && !moment_parse_period(text, now_ns, &period)) {
+    if (!is_month && !parse_period(text, now_ns, &period)) {
         answer_error(request, cause, nullptr, "'%.100s' %s", text, moment_flaw(text, now_ns));
         return false;
     }
@@ -78,23 +95,35 @@ struct calendar {
     void *context;
 };
 
+/* The backups keep the last version of each day in UTC, and may thin out that of a local midnight. */
+static void
+name_day(uint64_t first_ns, uint64_t now_ns, char name[NAME_BYTES])
+{
+    struct period local;
+    struct tm parts;
+    const size_t length = strftime(name, NAME_BYTES, "%Y-%m-%d",
+        gmtime_r(&(time_t){ mtime_seconds(first_ns) }, &parts));
+
+    if (!moment_parse_period(name, now_ns, &local) || local.last_ns != first_ns + DAY_NS - 1)
+        snprintf(name + length, NAME_BYTES - length, "Z");
+}
+
 static bool
 list_days(const struct calendar *self)
 {
     struct past_coverage day = { .at_ns = self->today.at_ns, .is_covered = true };
-    struct period period;
     char name[NAME_BYTES];
-    struct tm parts;
 
     for (uint64_t count = 0; count <= self->today.keep_days + FURTHER_DAYS_MAX; count++) {
-        strftime(name, sizeof name, "%Y-%m-%d", clock_local(mtime_seconds(day.at_ns), &parts));
+        const uint64_t first_ns = day.at_ns - (day.at_ns % DAY_NS);
+
+        name_day(first_ns, self->today.at_ns, name);
         if (day.is_covered && !self->on_time(self->context, name, day.at_ns))
             return false;
         if (self->today.first_ns == 0 || day.months.before_ns > 0 ||
-            !moment_parse_period(name, self->today.at_ns, &period) ||
-            period.first_ns <= self->today.first_ns)
+            first_ns <= self->today.first_ns)
             break;
-        day = (struct past_coverage){ .at_ns = period.first_ns - 1 };
+        day = (struct past_coverage){ .at_ns = first_ns - 1 };
         if (!past_ask_backups(self->request, &day))
             return false;
     }

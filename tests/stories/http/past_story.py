@@ -283,14 +283,15 @@ def test_a_download_has_the_name_of_its_file(site):
 
 
 @pytest.mark.slow
-def test_each_kept_day_and_month_has_a_directory(site):
+@pytest.mark.parametrize("zone, suffix", [("UTC", ""), ("NZDT-13", "Z")])
+def test_each_kept_day_and_month_has_a_directory(site, zone, suffix):
     """Only the server's clock can be set, so its days end with the real yesterday."""
     if not clocks.LIBRARIES or AT_WORKERS:
         raise LeftOut("needs libfaketime, and a backup in the server")
     noons = [time.time() // DAY * DAY + DAY // 2 - ago * DAY for ago in range(70, 0, -1)]
     days = [time.strftime("%Y-%m-%d", time.gmtime(noon)) for noon in noons]
     month_ends = {day[:7]: day for day in days}
-    site.shared_environment = {**site.shared_environment, "TZ": "UTC"}
+    site.shared_environment = {**site.shared_environment, "TZ": zone}
     site.configure([backup("b", site.path("b"), keep_days=2, keep_months=6)], knarr={"http": True}, server={"port": 0})
     clocks.start(site, "%+d" % (noons[0] - time.time()))
     await_gateway(site)
@@ -301,14 +302,14 @@ def test_each_kept_day_and_month_has_a_directory(site):
 
     def is_thinned():
         site.write("clock", "tick", "--wait")
-        return days[-8] + "/" not in members(site, "/past/")
+        return days[-8] + suffix + "/" not in members(site, "/past/")
 
     until(is_thinned, "the older days have expired")
     listed = [name.rstrip("/") for name in members(site, "/past")]
     first, second, *_ = month_ends
-    assert {*days[-2:], first, second} <= set(listed)
+    assert {days[-2] + suffix, days[-1] + suffix, first, second} <= set(listed)
     for when in listed:
-        assert get(site, when, "day").body.decode() == month_ends.get(when, min(when, days[-1])), when
+        assert get(site, when, "day").body.decode() == month_ends.get(when, min(when.rstrip("Z"), days[-1])), when
     between = past(site, ROOT, second + "-10").error(404, "NOT_FOUND")["details"]
     assert [get(site, between[side], "day").body.decode() for side in ("before_ns", "after_ns")] == [month_ends[first], month_ends[second]]
     assert month_ends[first].encode() in versions_by_ticket(site, "day")
