@@ -43,7 +43,16 @@ inquiry_fini(struct inquiry *self)
     json_decref(self->unseen);
 }
 
-/* A failure's reason may name a local path, which is not for every user. */
+json_t *
+inquiry_reason(const struct request *request, const char *reason)
+{
+    AUTO_FREE char *plain = remedy_plain(view_dup(view_of(reason)));
+
+    return text_json(request->identity.role >= ROLE_ADMIN || !strchr(plain, '/')
+            ? plain
+            : "ask the server's administrator for the cause");
+}
+
 void
 inquiry_note_backup(void *inquiry, const struct earlier_backup *backup)
 {
@@ -53,14 +62,9 @@ inquiry_note_backup(void *inquiry, const struct earlier_backup *backup)
     if (backup->keep_days > 0 && backup->first_ns > 0 &&
         (self->first_ns == 0 || backup->first_ns < self->first_ns))
         self->first_ns = backup->first_ns;
-    if (*backup->failure) {
-        AUTO_FREE char *reason = remedy_plain(view_dup(view_of(backup->failure)));
-
+    if (*backup->failure)
         json_object_set_new(self->unseen, backup->name,
-            text_json(self->request->identity.role >= ROLE_ADMIN || !strchr(reason, '/')
-                    ? reason
-                    : "it does not answer; ask an administrator"));
-    }
+            inquiry_reason(self->request, backup->failure));
 }
 
 bool

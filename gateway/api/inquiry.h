@@ -36,6 +36,9 @@ bool inquiry_shows(const struct inquiry *, const char *uri);
  */
 json_t *inquiry_command(const struct inquiry *, const char *options);
 
+/* Return why a backup has failed. Only an administrator gets a reason that may have a local path. */
+json_t *inquiry_reason(const struct request *, const char *reason);
+
 /* Return a time as a text, because JavaScript would round a number. */
 json_t *inquiry_time(uint64_t at_ns);
 

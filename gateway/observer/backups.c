@@ -316,8 +316,8 @@ add_failure(void *context, const struct knarr_path_status *copy)
         (self->request->identity.role >= ROLE_ADMIN || access_shows(self->request, copy->uri)))
         json_array_append_new(self->list,
             json_pack("{s:o, s:o, s:o, s:I}", "uri", text_json(copy->uri), "backup",
-                text_json(copy->backup), "reason", text_json(copy->reason), "failures",
-                (json_int_t) copy->failures));
+                text_json(copy->backup), "reason", inquiry_reason(self->request, copy->reason),
+                "failures", (json_int_t) copy->failures));
     return json_array_size(self->list) < FAILURES_MAX && ++self->examined < EXAMINED_MAX;
 }
 

@@ -1,5 +1,6 @@
 /* backups - the server's verdict with its problems and notes, the primary, and a row for each backup. */
 
+import { addressOf, nameOf } from "./uris.js";
 import { ago, byId, bytes, count, duration, fill, icon, make, numberFormat, setText } from "./words.js";
 
 const copying = ["filling", "syncing", "behind"];
@@ -62,6 +63,10 @@ function ofActivity({ backups, health, has_rules }) {
 }
 
 function titleOf(problems, backups) {
+    const alarms = problems.filter(({ code }) => code === "folder_lost_files");
+
+    if (alarms.length > 0)
+        return `Many files were removed or overwritten${alarms.length === 1 && alarms[0].uri ? ` in “${nameOf(alarms[0].uri)}”` : ""}`;
     const backup = backups.find(({ name }) => problems.every(({ subject }) => subject === name));
 
     return backup && backup.state !== "idle" ? `Backup '${backup.name}' is ${backup.state}` : count(problems.length, "problem");
@@ -123,7 +128,7 @@ function row(backup, admin) {
         cell("Recovery point", recovery_point_s === null ? "none" : recovery_point_s === 0 ? "now" : `${duration(recovery_point_s)} ago`),
         cell("Last full scan", ago(backup.scanned_s)),
         space ? cell("Free space", bytes(space.free_bytes), isFull(space) ? "almost full" : null, meter(space)) : cell("Free space", null),
-        make("td", { role: "cell" }, admin && backup.kind !== "standby" ? pauseButton(backup) : null));
+        make("td", { role: "cell" }, admin?.may_pause && backup.kind !== "standby" ? pauseButton(backup) : null));
 }
 
 function folderRow({ path, uri, state, copy, complete_s }) {
@@ -168,7 +173,8 @@ function withCommands(text, [command, ...others]) {
 }
 
 function listed(lines, listing) {
-    const more = lines.length > failuresShown ? [smallLine("To list all, run: ", make("code", {}, listing))] : [];
+    const more = lines.length <= failuresShown ? []
+        : [rights.is_admin ? smallLine("To list all, run: ", make("code", {}, listing)) : smallLine("An administrator can list the others.")];
 
     return [...lines.slice(0, failuresShown).map((line) => smallLine(line)), ...more];
 }
@@ -183,17 +189,29 @@ function filesOf({ code, subject }, { failures, found }) {
     return listed(findings.map(({ kind, uri }) => `${kind}: ${uri}`), knarr("verify"));
 }
 
+const undoLink = ({ uri, undo_ns }) => (undo_ns
+    ? make("a", { href: addressOf(uri, undo_ns, true) }, `See “${nameOf(uri)}” as it was before the loss, and what the undo would change`) : null);
+
 function healthItem(item, faults) {
     return make("li", { "data-code": item.code }, make("strong", {}, item.is_problem ? "Problem: " : "Note: "), sentence(item),
-        ...filesOf(item, faults), smallLine("Remedy: ", ...withCommands(item.remedy, item.commands)));
+        ...filesOf(item, faults), smallLine("Remedy: ", ...withCommands(item.remedy, item.commands)), undoLink(item));
 }
 
-export function headline(tone, word, title, detail) {
+export function headline(tone, word, title, detail, alarm) {
     document.body.dataset.state = tone;
     document.title = `${title} · knarr`;
     setText("check", word);
     setText("verdict", title);
     setText("detail", detail);
+    fill(byId("undo"), alarm ? [undoLink(alarm)] : []);
+}
+
+/* While the server does not answer, nothing may look as if it were in order. */
+export function showStale(isStale) {
+    setText("backups-title", isStale ? "Backups, when the server last answered" : "Backups");
+    byId("backups").classList.toggle("stale", isStale);
+    if (isStale)
+        byId("primary").hidden = byId("watched").hidden = true;
 }
 
 export function show(state, faults) {
@@ -201,19 +219,20 @@ export function show(state, faults) {
     const [tone, title, detail] = summary(state), { admin } = state;
     const list = state.is_up ? state.health.items.map((item) => healthItem(item, faults)) : [];
 
-    headline(tone, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "UNHEALTHY", title, detail);
+    headline(tone, !state.is_up ? "NO ANSWER" : state.health.ok ? "OK" : "UNHEALTHY", title, detail,
+        state.health.items.find((item) => item.undo_ns));
     setText("server", state.server.replace(/^.*\//, ""));
     setText("primary-address", admin?.addresses.primary);
     setText("scan-note", admin?.scan && scanText(admin.scan));
-    setText("backups-title", state.is_up ? "Backups" : "Backups, when the server last answered");
     fill(byId("facts"), facts(state));
     fill(byId("backup-rows"), shown.map((backup) => row(backup, admin)));
     fill(byId("watched-rows"), (admin?.folders ?? []).map(folderRow));
     fill(byId("problems-list"), list);
-    byId("primary").hidden = !state.is_up;
+    byId("primary").hidden = false;
     byId("backups").hidden = shown.length === 0;
     byId("watched").hidden = !admin?.folders?.length;
     byId("problems").hidden = list.length === 0;
     byId("scan").hidden = !admin;
     byId("retry").hidden = !admin || !shown.some((backup) => backup.state === "down" || stuck(backup) > 0);
+    showStale(!state.is_up);
 }

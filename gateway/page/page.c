@@ -23,9 +23,6 @@ static const unsigned char backups_js[] = {
 static const unsigned char files_js[] = {
 #embed "files.js"
 };
-static const unsigned char hour_js[] = {
-#embed "hour.js"
-};
 static const unsigned char server_js[] = {
 #embed "server.js"
 };
@@ -58,7 +55,6 @@ static const struct {
     { "page.js", script, page_js, sizeof page_js },
     { "backups.js", script, backups_js, sizeof backups_js },
     { "files.js", script, files_js, sizeof files_js },
-    { "hour.js", script, hour_js, sizeof hour_js },
     { "server.js", script, server_js, sizeof server_js },
     { "actions.js", script, actions_js, sizeof actions_js },
     { "dialog.js", script, dialog_js, sizeof dialog_js },

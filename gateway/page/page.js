@@ -3,20 +3,19 @@
 import * as backups from "./backups.js";
 import { open, option, options, text } from "./dialog.js";
 import * as files from "./files.js";
-import * as hour from "./hour.js";
-import { fetchResult, key } from "./server.js";
+import { fetchResult, isKeySendable, key } from "./server.js";
 import { byId, count, showToast } from "./words.js";
 
-const period_ms = 2000, slowPollEvery = 5;
+const period_ms = 2000, timeout_ms = 8000, slowPollEvery = 5;
 let polls = 0, timer, isOpen = false;
-let state, past, faults = { failures: [], found: new Map() };
-let faultsKey, isFinding = false;
+let state, faults = { failures: [], found: new Map() };
+let faultsKey, isFinding = false, isListing = false;
 
 /* Hide all data, which may be private or stale, and show the reason. */
 function close(title, detail) {
     isOpen = false;
     backups.headline("closed", "", title, detail);
-    for (const id of ["hour", "problems", "primary", "backups", "buckets", "files", "forget"])
+    for (const id of ["problems", "primary", "backups", "watched", "buckets", "files", "to-files", "forget"])
         byId(id).hidden = true;
 }
 
@@ -31,7 +30,8 @@ function askForKey(isWrong) {
 
 function showNoAnswer(error) {
     backups.headline("bad", "NO ANSWER", "The server does not answer", error.status ? error.message : "This page tries again by itself.");
-    byId("backups-title").textContent = "Backups, when the server last answered";
+    backups.showStale(true);
+    byId("forget").hidden = !key.get();
 }
 
 /* Fetch findings and failures. The server may scan many rows, so the page asks seldom and does not wait. */
@@ -50,33 +50,45 @@ async function findFaults(isDue) {
     isFinding = false;
 }
 
+/* These requests wait as long as the server hangs, so the poll must not wait for them. */
+async function refreshFiles(isDue) {
+    if (isListing)
+        return;
+    const isFirst = !isOpen;
+
+    isListing = isOpen = true;
+    if (state.is_up && (isFirst || isDue))
+        await files.findWatched();
+    isListing = false;
+    if (!isOpen)
+        return;
+    if (isFirst)
+        files.show();
+    else if (state.is_up)
+        files.refresh();
+    if (isFirst || (isDue && state.is_up))
+        files.showBuckets();
+}
+
 async function refresh() {
     const isDue = polls++ % slowPollEvery === 0;
 
-    state = await fetchResult("GET", "api/v1/observer/backups");
+    state = await fetchResult("GET", "api/v1/observer/backups", null, null, AbortSignal.timeout(timeout_ms));
     if (state.is_up)
         findFaults(isDue);
     backups.show(state, faults);
-    if (isDue || !past)
-        past = await fetchResult("GET", "api/v1/observer/history");
-    hour.show(past, state);
     byId("key").hidden = true;
     byId("forget").hidden = !key.get();
-    if (state.is_up && (!isOpen || isDue))
-        await files.findWatched();
-    if (!isOpen)
-        files.show();
-    else
-        files.refresh();
-    if (!isOpen || isDue)
-        files.showBuckets();
-    isOpen = true;
+    byId("to-files").hidden = false;
+    refreshFiles(isDue);
 }
 
 async function run() {
     clearTimeout(timer);
     if (document.hidden)
         return;
+    if (!isKeySendable())
+        return askForKey(true);
     try {
         await refresh();
     } catch (error) {
@@ -113,10 +125,23 @@ function scan() {
 }
 
 function pauseOrResume({ target }) {
+    const { name, value } = target;
+
     if (target.matches("button"))
-        fetchResult("POST", `api/v1/system/backend/${target.value}`, null, { backup: target.name }).then(showToast, (error) => showToast(error.message));
+        fetchResult("POST", `api/v1/system/backend/${value}`, null, { backup: name }).then(
+            () => showToast(value === "pause" ? `Backup '${name}' is paused, and gets no changes for now.` : `Backup '${name}' is no longer paused.`),
+            (error) => showToast(error.message));
 }
 
+/* The address holds the open folder, so an anchor cannot do this. */
+function goToFiles() {
+    byId("files").scrollIntoView();
+    byId("breadcrumbs").focus({ preventScroll: true });
+}
+
+byId("to-files").addEventListener("click", goToFiles);
+for (const id of ["undo", "problems"])
+    byId(id).addEventListener("click", ({ target }) => target.matches("a") && goToFiles());
 byId("scan").addEventListener("click", scan);
 byId("backup-rows").addEventListener("click", pauseOrResume);
 byId("retry").addEventListener("click", retry);

@@ -8,6 +8,9 @@ export const key = {
     forget: () => sessionStorage.removeItem(storageName),
 };
 
+/* A header takes only Latin-1, and fetch() would fail with any other key as if the server were away. */
+export const isKeySendable = () => !/[^\x20-\x7e\xa0-\xff]/.test(key.get() ?? "");
+
 export function headers() {
     return key.get() ? { "X-API-Key": key.get() } : {};
 }
@@ -29,9 +32,9 @@ export function reason(status, text) {
     }
 }
 
-export async function fetchRaw(method, path, query, body, more) {
+export async function fetchRaw(method, path, query, body, more, signal) {
     const url = path + (query ? `?${new URLSearchParams(query)}` : "");
-    const options = { method, headers: { ...headers(), ...more }, cache: "no-store" };
+    const options = { method, headers: { ...headers(), ...more }, cache: "no-store", signal };
 
     if (body) {
         options.body = JSON.stringify(body);
@@ -46,6 +49,6 @@ export async function fetchRaw(method, path, query, body, more) {
     return answer;
 }
 
-export async function fetchResult(method, path, query, body) {
-    return (await (await fetchRaw(method, path, query, body)).json()).result;
+export async function fetchResult(method, path, query, body, signal) {
+    return (await (await fetchRaw(method, path, query, body, null, signal)).json()).result;
 }

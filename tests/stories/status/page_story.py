@@ -1,14 +1,13 @@
 """The page for people, in a real browser.  Needs chromium and chromium-driver."""
 
 import os
-import re
 import shutil
 import signal
 import subprocess
 
 from selenium.webdriver.common.by import By
 
-from support import backup, content_of, flaky, has, same, tree, until
+from support import backup, content_of, flaky, same, tree, until
 from support.browser import ACT, EVIL, browser, click, lists, names, needs_browser, press, shows, text
 from support.gateway import addresses, ask, await_gateway, metrics, serve, user_key
 from support.health import verdict
@@ -201,8 +200,6 @@ def test_the_page_shows_a_backup_that_is_down_and_when_it_is_back(site):
         shows(tab, "#detail", "was told to fail")
         shows(tab, "#problems", "Backup 'nas' is down", "Try again")
         shows(tab, "#backup-rows tr:nth-child(2)", "nas", "down", "5 B")
-        until(lambda: re.search("At most .* behind", text(tab, "#hour-text")), "the chart has the lag")
-        has(text(tab, "#hour-begin"), "min ago")
         shows(tab, "#backup-rows tr:nth-child(1)", "usb", "idle", "iB", site.path("usb"), "now")
         names(tab)
         site.steer("control", "")
