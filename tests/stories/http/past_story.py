@@ -313,6 +313,9 @@ def test_each_kept_day_and_month_has_a_directory(site, zone, suffix):
     between = past(site, ROOT, second + "-10").error(404, "NOT_FOUND")["details"]
     assert [get(site, between[side], "day").body.decode() for side in ("before_ns", "after_ns")] == [month_ends[first], month_ends[second]]
     assert month_ends[first].encode() in versions_by_ticket(site, "day")
+    line = ask(site, "GET", "/api/v1/fs/timeline", query={"uri": ROOT}).result()
+    assert [get(site, at, "day").body.decode() for at in line["months"]][:2] == [month_ends[first], month_ends[second]]
+    assert get(site, line["exact_ns"], "day").status == 200
     assert propfind(site, time.strftime("/past/%Y-%m", time.gmtime(noons[0] - 32 * DAY))).status == 404
 
 
