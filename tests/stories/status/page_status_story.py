@@ -7,7 +7,7 @@ from selenium.webdriver.common.by import By
 
 from support import backup, has, same, tree, until
 from support.browser import ACT, browser, click, names, needs_browser, press, shows, text
-from support.gateway import serve, user_key
+from support.gateway import gateway_of, serve, user_key
 from support.page import R, ROOT, get
 
 pytestmark = needs_browser
@@ -15,18 +15,10 @@ pytestmark = needs_browser
 ASKS_FIRST = "return !dispatchEvent(new Event('beforeunload', {cancelable: true}))"
 
 
-def gateways(site):
-    children = []
-    for task in os.scandir("/proc/%d/task" % site.servers[-1].pid):
-        with open(task.path + "/children") as file:
-            children += map(int, file.read().split())
-    return children
-
-
 def test_a_server_that_hangs_is_not_green(site):
     serve(site)
     with browser(site) as tab:
-        for stopped in (gateways(site), [site.servers[-1].pid, *gateways(site)]):
+        for stopped in ([gateway_of(site)], [site.servers[-1].pid, gateway_of(site)]):
             shows(tab, "h1", "Everything is everywhere")
             for pid in stopped:
                 os.kill(pid, signal.SIGSTOP)
