@@ -1,12 +1,12 @@
 /* actions - what the user can do with files.  An action returns true if the folder may have changed. */
 
-import { backupName, keptMonths, knarr, versionedBackups } from "./backups.js";
-import { open, option, options, text } from "./dialog.js";
+import { keptMonths, knarr, versionedBackups } from "./backups.js";
+import { commands, open, option, options, text } from "./dialog.js";
 import { fetchRaw, fetchResult, key } from "./server.js";
-import { first, folderOf, inside, nameOf, webdavOf } from "./uris.js";
-import { bytes, count, fullTime, make, showToast, versionTime } from "./words.js";
+import { folderOf, inside, nameOf, webdavOf } from "./uris.js";
+import { count, failure, fullTime, make, numberFormat, showToast } from "./words.js";
 
-const commands = (...lines) => make("pre", {}, make("code", {}, lines.join("\n")));
+const askedOneByOne = 10;
 const field = (label, attributes) => make("label", { class: "field" }, label,
     make("input", { type: "text", autocomplete: "off", spellcheck: false, ...attributes }));
 
@@ -16,6 +16,8 @@ function askName(title, verb, folder, value, use) {
     return open(title, [field("Name", { name: "name", value, required: "" })], { verb, async act({ name }) {
         if (/^\.\.?$|\//.test(name))
             throw new Error("A name cannot be . or .., and cannot have a slash.");
+        if (!name.trim())
+            throw new Error("A name cannot have only spaces.");
         await use(webdavOf(inside(folder, name))).catch((error) => {
             throw [405, 412].includes(error.status) ? new Error(`${name} already exists.`) : error;
         });
@@ -27,15 +29,44 @@ export const makeFolder = (folder) => askName("New folder", "Create", folder, ""
 export const rename = ({ uri }) => askName(`Rename ${nameOf(uri)}`, "Rename", folderOf(uri), nameOf(uri),
     (path) => fetchRaw("MOVE", webdavOf(uri), null, null, { Destination: `/${path}`, Overwrite: "F" }));
 
-export async function remove(...entries) {
-    const what = entries.length === 1 ? nameOf(entries[0].uri) : count(entries.length, "item");
-    const [backup] = versionedBackups();
+/* ---- deleting --------------------------------------------------------------------------------- */
+
+/* Count the files that a deletion would lose. One answer about their folder often saves a request for each entry. */
+async function countUnprotected(folder, entries) {
+    const ask = async (uri) => (await fetchResult("GET", "api/v1/fs/protection", { uri })).unprotected;
+    let sum = 0;
+
+    if (entries.length > askedOneByOne && await ask(folder).catch(() => 1) === 0)
+        return 0;
+    for (const { uri } of entries)
+        sum += await ask(uri);
+    return sum;
+}
+
+/* Say what can be brought back after a deletion, and promise only what the server confirms. */
+async function prospect(folder, entries) {
+    const caution = (words) => make("p", { class: "caution" }, words);
+    const [backup] = versionedBackups().toSorted((one, other) => one.keep_days - other.keep_days);
+    const lost = await countUnprotected(folder, entries).catch((error) => error);
+
+    if (lost instanceof Error)
+        return caution(`It is not known whether a backup has these files, so they may be lost for good. ${failure(lost)}`);
+    if (lost > 0)
+        return caution(`No backup that keeps versions has the present content of ${entries.length === 1 && !entries[0].isDir ? "this file"
+            : `${numberFormat.format(lost)} of these files`}. It will be lost for good.`);
     const months = backup && keptMonths(backup) ? `, or ${keptMonths(backup)} if they existed at the end of a month` : "";
+
+    return backup ? text(`The backups keep their copies as versions for ${count(backup.keep_days, "day")}${months}.`) : null;
+}
+
+/* All `entries` are at or below `folder`. */
+export async function remove(folder, entries) {
+    const what = entries.length === 1 ? nameOf(entries[0].uri) : count(entries.length, "item");
     let hasBegun = false;
 
     await open(`Delete ${what}?`, [
         text("This deletes from the primary and from all backups.", entries.some((entry) => entry.isDir) ? " A folder is deleted with all its files." : ""),
-        text(backup ? `Backup '${backup.name}' keeps its copies as versions for ${count(backup.keep_days, "day")}${months}.` : "This page cannot undo that."),
+        await prospect(folder, entries),
     ], { verb: "Delete", isDanger: true, async act() {
         hasBegun = true;
         for (const { uri, isDir } of entries)
@@ -76,72 +107,15 @@ export async function share({ uri }) {
     return false;
 }
 
-/* ---- versions --------------------------------------------------------------------------------- */
-
-/* The primary may have versions, too, which only a listing shows. */
-export const hasVersions = async () => versionedBackups().length > 0
-    || fetchResult("GET", "api/v1/fs/versions", { uri: first }).then((answer) => answer.has_versions, () => false);
-
-export const explainVersions = () => open("No versions are available", [
-    text("No connected backup keeps versions. To keep replaced and deleted files, run on the server:"),
-    commands(knarr(backupName() ? `config set backup.${backupName()}.keep_days 30` : "backup add NAME DIRECTORY"))]);
-
-export async function versions({ uri, isDeleted, isWatched }) {
-    if (!await hasVersions())
-        return explainVersions();
-    const { entries, unseen } = await fetchResult("GET", "api/v1/fs/versions", { uri }), title = `Versions of ${nameOf(uri)}`;
-    const problems = Object.entries(unseen).map(([name, reason]) => make("p", { class: "problem" }, `Backup '${name}' was not seen: ${reason}`));
-    const all = entries.filter((version) => version.backups);
-    const stored = all.filter((version) => !version.removed), likely = stored[isDeleted ? 0 : 1];
-    const when = (version) => versionTime(version.since_ns, entries[entries.indexOf(version) - 1]?.since_ns);
-    const line = (version, i) => (version.removed ? make("p", { class: "option note" }, `Deleted on ${when(version)}`)
-        : option(i, when(version), `${bytes(version.size)} on ${version.backups}${i === 0 ? " · newest" : ""}`, version === likely));
-    const restore = ({ since_ns }) => fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
-
-    if (stored.length === 0)
-        return open(title, [text("No version was found."), ...problems]);
-    if (isWatched) {
-        const { command } = isDeleted ? await fetchResult("GET", "api/v1/fs/deletion", { uri }) : {};
-
-        return open(title, [text("This file belongs to a watched folder, so you can only download its versions here."),
-            ...command ? [text("To put it back, run on the folder's machine:"), commands(command)]
-                : [text("To put one back, use knarr restore on the folder's machine.")],
-            options("Versions", all.map(line)), ...problems],
-        { verb: "Download", act: ({ choice }) => save("api/v1/fs/version", { uri, since_ns: all[choice].since_ns }) });
-    }
-    return open(title, [isDeleted ? null : text("After a restore, the present content stays as a version."), options("Versions", all.map(line)), ...problems],
-        { verb: "Restore", act: ({ choice }) => restore(all[choice]).then(() => showToast(`Restored ${nameOf(uri)}`)) });
-}
-
-export async function restoreFolder({ uri, isWatched }) {
-    const { since_ns, left_out, command } = await fetchResult("GET", "api/v1/fs/deletion", { uri }), title = `Restore ${nameOf(uri)}`;
-
-    if (isWatched)
-        return open(title, [text("This folder was part of a watched folder, so its files must go back to that disk."),
-            ...command ? [text("On that machine, run:"), commands(command)] : [],
-            text("You can also open the folder here, and download the versions of its files.")]);
-    return open(title, [text(`The folder comes back with its files as of ${versionTime(since_ns)}, just before it was deleted.`),
-        left_out ? text(`This leaves out ${count(left_out, "item")} deleted or renamed before then. To find those, open the folder with Show deleted.`) : null],
-        { verb: "Restore", async act() {
-            const { files, is_uncertain } = await fetchResult("POST", "api/v1/fs/restore", null, { uri, since_ns });
-
-            showToast(`Restored ${nameOf(uri)} with ${count(files, "file")}${is_uncertain ? ". No backup was up to date at that time, so files may be missing or older" : ""}`);
-        } });
-}
-
 /* ---- download --------------------------------------------------------------------------------- */
 
-/* Save a file. With a key, the page uses fetch(), because a link cannot send the key. */
-async function save(route, query) {
-    const href = key.get() ? URL.createObjectURL(await (await fetchRaw("GET", route, query)).blob()) : `${route}?${new URLSearchParams(query)}`;
+/* Save a file, or a directory as a zip. A link cannot send the key, so the server makes one that needs none. */
+export async function download({ uri, isDir, at_ns, since_ns }) {
+    try {
+        const { url } = await fetchResult("POST", "api/v1/fs/ticket", null, { uri, at: at_ns ?? since_ns });
 
-    make("a", { href, download: nameOf(query.uri) }).click();
-    setTimeout(() => URL.revokeObjectURL(href), 60000);
-}
-
-export async function download(event, uri) {
-    if (!key.get())
-        return;
-    event.preventDefault();
-    await save("api/v1/content/download", { uri }).catch((error) => showToast(`${nameOf(uri)} was not downloaded: ${error.message}`));
+        make("a", { href: url, download: nameOf(uri) + (isDir ? ".zip" : "") }).click();
+    } catch (error) {
+        await open(`${nameOf(uri)} was not downloaded`, [text(failure(error))]);
+    }
 }

@@ -1,7 +1,7 @@
 /* backups - the server's verdict with its problems and notes, the primary, and a row for each backup. */
 
 import { addressOf, nameOf } from "./uris.js";
-import { ago, byId, bytes, count, duration, fill, icon, make, numberFormat, setText } from "./words.js";
+import { ago, byId, bytes, capital, count, duration, fill, icon, make, numberFormat, setText } from "./words.js";
 
 const copying = ["filling", "syncing", "behind"];
 const failuresShown = 8;
@@ -28,8 +28,6 @@ const stuck = (backup) => backup.quarantined + backup.refused;
 
 const pending = (backup) => count(backup.pending, backup.state === "filling" ? "file" : "change");
 const amount = (backup) => pending(backup) + (backup.pending_bytes > 0 ? ` (${bytes(backup.pending_bytes)})` : "");
-
-const capital = (text) => `${text[0].toUpperCase()}${text.slice(1)}`;
 
 /* Make a sentence of a problem or a note. A name at the start keeps its case. */
 function sentence({ subject, text, example }) {

@@ -1,152 +1,207 @@
-/* files - the list of files: a folder, with or without its deleted files, or the results of a search. */
+/* files - the section of the files: the open folder and time, what the user may do there, and when to list again. */
 
 import * as actions from "./actions.js";
-import { knarr } from "./backups.js";
+import { caller } from "./backups.js";
+import { list } from "./listing.js";
+import { restore } from "./restore.js";
+import * as rows from "./rows.js";
 import { fetchResult } from "./server.js";
+import * as timeline from "./timeline.js";
+import * as undo from "./undo.js";
 import * as uploads from "./uploads.js";
-import { addressOf, buckets, currentFolder, first, folderOf, nameOf, rootOf, top } from "./uris.js";
-import { byId, bytes, count, fileTime, icon, make, numberFormat, setText } from "./words.js";
+import { addressOf, buckets, currentFolder, currentPlace, folderOf, nameOf, plain, rootOf, top } from "./uris.js";
+import { explainVersions, hasVersions, versions } from "./versions.js";
+import { view } from "./viewer.js";
+import { byId, count, failure, fill, make, moment, setText, showToast } from "./words.js";
 
-const maxEntries = 1000;
-const collator = new Intl.Collator([], { numeric: true });
-const orders = {
-    name: (one, other) => collator.compare(nameOf(one.uri), nameOf(other.uri)),
-    size: (one, other) => (one.size ?? 0) - (other.size ?? 0),
-    time: (one, other) => new Date(one.modTime ?? 0) - new Date(other.modTime ?? 0),
-};
-let entries = [], order = "name", direction = 1, query = "", showsDeleted = false;
+let query = "", showsDeleted = false;
 let watched = []; /* the URIs of the watched folders; only their watchers may change them */
 let lastRequest = 0; /* only the answer to the last request counts */
-let hasFailed = false;
+let shownAddress, shownList; /* the list depends on the query, too */
+let isStale = false, nextRefresh_ms = 0, cursor;
 let shownBuckets; /* unchanged rows stay, and keep the focus */
 
-/* ---- rows ------------------------------------------------------------------------------------ */
+/* ---- what the user may do -------------------------------------------------------------------- */
 
-function showBreadcrumbs(uri) {
+const isWithin = (uri, folder) => `${uri}/`.startsWith(folder.endsWith("/") ? folder : `${folder}/`);
+const isWatched = (uri) => watched.some((folder) => isWithin(uri, folder));
+const holdsWatched = (uri) => watched.some((folder) => isWithin(folder, uri));
+const isWritable = (uri) => caller().may_write && uri !== top && rootOf(uri) === top && !isWatched(uri);
+
+/* Add to an entry all that its row depends on. */
+function withRights(entry, at_ns) {
+    const { uri } = entry, mayWrite = caller().may_write && folderOf(uri) !== top;
+
+    return { ...entry, at_ns, mayWrite, isFound: Boolean(query), isWatched: isWatched(uri), isSelectable: mayWrite && !isWatched(uri) && !holdsWatched(uri) };
+}
+
+const isPresent = (entry) => !entry.isDeleted && !entry.at_ns;
+
+async function act(action, ...what) {
+    try {
+        if (await action(...what))
+            await show();
+    } catch (error) {
+        showToast(failure(error));
+    }
+}
+
+function buttons(entry) {
+    return [
+        ["Share", actions.share, isPresent(entry) && entry.mayWrite && !entry.isDir],
+        ["Versions", versions, !entry.isDir],
+        ["Download", actions.download, entry.at_ns],
+        ["Restore", restore, !isPresent(entry) && (entry.isSelectable || (entry.mayWrite && entry.isWatched))],
+        ["Rename", actions.rename, isPresent(entry) && entry.isSelectable && rootOf(entry.uri) === top],
+        ["Delete", (one) => actions.remove(one.uri, [one]), isPresent(entry) && entry.isSelectable],
+    ].filter(([, , isPossible]) => isPossible).map(([word, action]) =>
+        make("button", { class: "plain", "aria-label": `${word}: ${entry.name}`, click: () => act(action, entry) }, word));
+}
+
+function look({ key }) {
+    const files = rows.all().filter((entry) => !entry.isDir);
+
+    view(files, files.findIndex((file) => file.key === key));
+}
+
+function label(entry) {
+    const { uri, at_ns } = entry, name = entry.name.trim() ? entry.name : `“${entry.name}”`;
+
+    return [entry.isDir ? make("a", { href: addressOf(uri, at_ns) }, name) : make("button", { class: "file", click: () => look(entry) }, name),
+        entry.isFound ? make("small", {}, make("a", { href: addressOf(folderOf(uri), at_ns) }, plain(folderOf(uri)))) : null];
+}
+
+const selected = (arePresent) => rows.selected().filter((entry) => isPresent(entry) === arePresent);
+
+function showSelection() {
+    for (const [id, verb, some] of [["remove", "Delete", selected(true)], ["restore", "Restore", selected(false)]]) {
+        byId(id).hidden = some.length === 0;
+        setText(id, `${verb} ${count(some.length, "item")}`);
+    }
+}
+
+/* ---- the place ------------------------------------------------------------------------------- */
+
+function showBreadcrumbs({ uri, at_ns }) {
     const parts = [];
 
     for (let above = uri; above !== rootOf(uri); above = folderOf(above))
         parts.unshift(above === uri ? make("strong", { "aria-current": "location" }, nameOf(uri))
-            : make("a", { href: addressOf(above) }, nameOf(above)));
+            : make("a", { href: addressOf(above, at_ns) }, nameOf(above)));
     if (rootOf(uri) === buckets)
-        parts.unshift(make("a", { href: addressOf(buckets) }, "Buckets"));
-    byId("breadcrumbs").replaceChildren(make("a", { href: addressOf(top) }, "All"),
-        ...parts.flatMap((part) => [make("span", { "aria-hidden": true }, "/"), part]));
+        parts.unshift(make("a", { href: addressOf(buckets, at_ns) }, "Buckets"));
+    fill(byId("breadcrumbs"), [make("a", { href: addressOf(top, at_ns) }, "All"),
+        ...parts.flatMap((part) => [make("span", { "aria-hidden": true }, "/"), part])]);
 }
 
-async function act(action, ...what) {
-    if (await action(...what))
-        await show();
+function showPlace(place, { at_ns = place.at_ns, error }) {
+    const { uri } = place, isClosed = error?.status === 403;
+
+    byId("files").hidden = document.body.dataset.state === "closed";
+    byId("files").classList.toggle("past", Boolean(at_ns));
+    byId("past").hidden = !at_ns;
+    setText("past-time", at_ns && `This is the folder as it was ${moment(at_ns)}.`);
+    byId("to-present").href = addressOf(uri);
+    byId("to-undo").href = addressOf(uri, at_ns, true);
+    byId("to-undo").hidden = !at_ns || place.showsUndo || Boolean(error) || uri === rootOf(uri);
+    byId("tools").hidden = byId("search").hidden = isClosed;
+    byId("deleted").hidden = Boolean(at_ns);
+    byId("zip").hidden = !at_ns || Boolean(error) || uri === rootOf(uri);
+    byId("upload").hidden = byId("new-folder").hidden = !isWritable(uri) || isClosed || Boolean(at_ns);
+    byId("read-only").hidden = caller().may_write;
+    showBreadcrumbs(place);
 }
 
-const isWithin = (uri, folder) => `${uri}/`.startsWith(`${folder}/`);
-const isWatched = (uri) => watched.some((folder) => isWithin(uri, folder));
-const isRemovable = ({ uri, isDeleted }) => !isDeleted && !isWatched(uri) && !watched.some((folder) => isWithin(folder, uri));
+function showNotes({ uri, at_ns }, { entries, notes, problems, error }) {
+    const empty = at_ns ? "This folder was empty." : `This folder is empty.${isWritable(uri) ? " Drop files here, or choose Upload." : ""}`;
+    const nearest = [error?.details?.before_ns, error?.details?.after_ns].filter(Boolean);
 
-function buttons(entry) {
-    const isThere = !entry.isDeleted && folderOf(entry.uri) !== top;
-
-    return [
-        ["Share", actions.share, isThere && !entry.isDir],
-        ["Versions", actions.versions, !entry.isDir],
-        ["Restore", actions.restoreFolder, entry.isDeleted && entry.isDir],
-        ["Rename", actions.rename, isThere && isRemovable(entry) && rootOf(entry.uri) === top],
-        ["Delete", actions.remove, isThere && isRemovable(entry)],
-    ].filter(([, , isPossible]) => isPossible).map(([word, action]) =>
-        make("button", { class: "plain", "aria-label": `${word}: ${nameOf(entry.uri)}`, click: () => act(action, entry) }, word));
+    setText("files-note", [isWatched(uri) && !at_ns ? "This is the copy of a watched folder, so make your changes in that folder." : "",
+        ...notes, entries.length + notes.length + problems.length === 0 ? empty : ""].join(" ").trim());
+    setText("files-problem", problems.join("\n"));
+    fill(byId("nearest"), nearest.map((ns) => make("a", { class: "moment", href: addressOf(uri, ns) }, `Go to ${moment(ns, "")}`)));
 }
 
-const selected = () => entries.filter((entry) => entry.isSelected);
-
-function showSelection() {
-    byId("remove").hidden = selected().length === 0;
-    byId("remove").textContent = `Delete ${count(selected().length, "item")}`;
-    byId("all").checked = selected().length > 0 && entries.every((entry) => entry.isSelected || !isRemovable(entry));
-    byId("all").hidden = !entries.some(isRemovable);
+async function showUndo({ uri, at_ns, showsUndo }, isRefresh) {
+    if (!showsUndo)
+        undo.hide();
+    else if (!await undo.show({ uri, at_ns, isWatched: isWatched(uri), holdsWatched: holdsWatched(uri) }, isRefresh))
+        isStale = true;
 }
 
-function row(entry) {
-    const { uri, isDir, isDeleted } = entry, name = nameOf(uri);
-    const cell = (...parts) => make("td", { role: "cell" }, ...parts);
-    const link = isDir ? make("a", { href: addressOf(uri) }, name) : isDeleted ? make("s", {}, name)
-        : make("a", { href: `api/v1/content/download?${new URLSearchParams({ uri })}`, download: name,
-                      click: (event) => actions.download(event, uri) }, name);
+/* After a step to another place, bring the top of the list into view, and keep the keyboard near it. */
+function arrive({ at_ns, showsUndo }, hadFocus) {
+    const { top: y } = byId("files").getBoundingClientRect(), isCalledHere = showsUndo || (at_ns && shownAddress === undefined);
 
-    return make("tr", { role: "row", class: isDeleted ? "deleted" : undefined },
-        cell(!isRemovable(entry) ? null : make("input", { type: "checkbox", "aria-label": `Select ${name}`, checked: entry.isSelected ? "" : undefined,
-            change: (event) => { entry.isSelected = event.target.checked; showSelection(); } })),
-        cell(icon(isDir ? "folder" : "file"), link,
-            query ? make("small", {}, make("a", { href: addressOf(folderOf(uri)) }, folderOf(uri))) : null),
-        cell(isDeleted ? "deleted" : isDir ? "" : bytes(entry.size)), cell(fileTime(entry.modTime)), cell(...buttons(entry)));
-}
-
-function showRows() {
-    const hadFocus = document.activeElement.matches("#file-rows *, #breadcrumbs *, #remove");
-
-    entries.sort((one, other) => other.isDir - one.isDir || direction * orders[order](one, other));
-    for (const name in orders)
-        byId(`by-${name}`).parentElement.ariaSort = name !== order ? null : direction > 0 ? "ascending" : "descending";
-    showBreadcrumbs(currentFolder());
-    byId("file-rows").replaceChildren(...entries.map(row));
-    byId("file-table").hidden = entries.length === 0;
-    showSelection();
-    if (hadFocus)
-        byId("breadcrumbs").focus({ preventScroll: true });
-}
-
-/* ---- requests: each gives entries and a note ------------------------------------------------ */
-
-const isWritable = (uri) => uri !== top && rootOf(uri) === top && !isWatched(uri);
-const limit = (found) => (found.length === maxEntries ? `Only the first ${numberFormat.format(maxEntries)} are shown. Search to find others.` : "");
-
-async function search(uri) {
-    const anyCase = (character) => (character.toLowerCase() === character.toUpperCase() ? character.replace(/[\\*?[\]{},]/, "\\$&")
-        : `[${character.toLowerCase()}${character.toUpperCase()}]`);
-
-    setText("files-note", "Searching …");
-    const { matches } = await fetchResult("POST", "api/v1/search/glob", null,
-        { uri, pattern: `**/*${[...query].map(anyCase).join("")}*`, extra_fields: [], node_limit: maxEntries });
-
-    return [matches, limit(matches) || `${count(matches.length, "name")} with “${query}” in this folder and below.`];
-}
-
-async function list(uri) {
-    const listsDeleted = showsDeleted && await actions.hasVersions();
-    const found = await fetchResult("GET", "api/v1/fs/ls", { uri, output: "original", show_all_hidden: true, node_limit: maxEntries })
-        .catch((error) => (error.status === 404 && (uri === first || listsDeleted) ? [] : Promise.reject(error)));
-
-    if (!listsDeleted)
-        return [found, found.length > 0 ? limit(found) : `This folder is empty.${isWritable(uri) ? " Drop files here, or choose Upload." : ""}`];
-    const gone = await fetchResult("GET", "api/v1/fs/deleted", { uri });
-
-    return [[...found, ...gone.entries.map((entry) => ({ ...entry, isDeleted: true }))],
-        `The backups keep ${count(gone.entries.length, "deleted item")} of this folder.`
-        + (gone.has_more ? ` The folder is too large to find all. Run: ${knarr(`ls --deleted '${uri.replaceAll("'", "'\\''")}'`)}` : ` ${limit(found)}`)];
-}
-
-export async function findWatched() {
-    watched = await fetchResult("GET", "api/v1/fs/watched", { uri: top }).catch(() => watched);
+    if (y < 0 || isCalledHere || (shownAddress !== undefined && y > innerHeight / 2))
+        byId("files").scrollIntoView();
+    if (isCalledHere || (hadFocus && !(document.activeElement.matches("#files *") && document.activeElement.checkVisibility())))
+        byId(showsUndo ? "undo-plan" : "breadcrumbs").focus({ preventScroll: true });
 }
 
 export async function show() {
-    const uri = currentFolder(), request = ++lastRequest;
-    const [found, note, isClosed] = await (query ? search : list)(uri).catch((error) => [[], error.message, error.status === 403]);
+    const place = currentPlace(), request = ++lastRequest, begin_ms = Date.now(), address = location.hash;
+    const wanted = JSON.stringify([place.uri, place.at_ns, query, showsDeleted]), isRefresh = wanted === shownList;
+
+    nextRefresh_ms = Infinity;
+    isStale = false;
+    byId("files").classList.toggle("loading", !isRefresh);
+    const found = await list(place, query, showsDeleted).catch((error) => ({ entries: [], notes: [], problems: [error.status && place.at_ns ? `This time cannot be shown: ${error.message}` : failure(error)], error }));
 
     if (request !== lastRequest)
         return;
-    hasFailed = isClosed === false;
-    entries = found.map((entry) => ({ ...entry, isWatched: isWatched(entry.uri) }));
-    byId("files").hidden = false;
-    byId("tools").hidden = byId("search").hidden = Boolean(isClosed);
-    byId("upload").hidden = byId("new-folder").hidden = !isWritable(uri) || Boolean(isClosed);
-    showRows();
-    setText("files-note", isWatched(uri) ? `This is the copy of a watched folder, so make your changes in that folder. ${note}` : note);
+    const isPassing = found.error && ![400, 401, 403, 404].includes(found.error.status), hadFocus = document.activeElement.matches("#files *");
+
+    isStale ||= found.error ? isPassing : found.problems.length > 0;
+    nextRefresh_ms = Date.now() + 5 * (Date.now() - begin_ms); /* a large list must not keep the server busy */
+    byId("files").classList.remove("loading");
+    showPlace(place, found);
+    showNotes(place, found);
+    if (!isRefresh || !isPassing) /* the old rows outlast an outage, with their selection */
+        rows.show(found.entries.map((entry) => withRights(entry, found.at_ns)), isRefresh);
+    timeline.show([401, 403].includes(found.error?.status) ? undefined : place.uri);
+    showUndo(place, address === shownAddress);
+    if (address !== shownAddress)
+        arrive(place, hadFocus);
+    [shownAddress, shownList] = found.error?.status === 401 ? [] : [address, wanted];
 }
 
-/* Called at each poll. Repeat a listing that has failed. */
-export function refresh() {
-    if (hasFailed)
-        show();
+/* ---- keeping the list fresh ------------------------------------------------------------------ */
+
+export async function findWatched() {
+    const found = await fetchResult("GET", "api/v1/fs/watched", { uri: top }).catch(() => watched);
+
+    isStale ||= JSON.stringify(found) !== JSON.stringify(watched);
+    watched = found;
+}
+
+/* Ask the change feed, which costs less than a listing. Without a cursor, anything may have changed. */
+async function hasChanged(uri) {
+    const ask = (from) => fetchResult("GET", "api/v1/fs/changes", { uri, cursor: from }).catch(() => undefined);
+    const page = cursor?.uri === uri ? await ask(cursor.text) : undefined;
+    const isQuiet = page?.changes.length === 0 && !page.has_more, next = isQuiet ? page : await ask("now");
+
+    cursor = next && { uri, text: next.cursor };
+    return !isQuiet;
+}
+
+/* Called at each poll. */
+export async function refresh() {
+    const { uri, at_ns, showsUndo } = currentPlace(), request = lastRequest;
+
+    if (Date.now() < nextRefresh_ms)
+        return;
+    nextRefresh_ms = Infinity;
+    const isChanged = uri === buckets || await hasChanged(uri); /* there is no feed of all buckets */
+
+    timeline.refresh(isChanged);
+    if (request !== lastRequest) {
+        isStale ||= isChanged; /* that listing may be older than the cursor */
+        return;
+    }
+    nextRefresh_ms = 0;
+    if (isStale || (isChanged && (!at_ns || showsUndo)))
+        await show();
 }
 
 /* ---- buckets --------------------------------------------------------------------------------- */
@@ -169,42 +224,41 @@ export async function showBuckets() {
     byId("bucket-rows").replaceChildren(...found.buckets.map(bucketRow));
 }
 
-/* ---- uploads, and the controls --------------------------------------------------------------- */
+/* ---- the controls ---------------------------------------------------------------------------- */
 
-uploads.setUp({
-    folder: currentFolder,
-    mayUpload: () => !byId("upload").hidden,
-    isListed: (uri) => entries.some((entry) => entry.uri === uri && !entry.isDeleted),
-    onChange: show,
-});
-
-for (const name in orders)
-    byId(`by-${name}`).addEventListener("click", () => {
-        direction = name === order ? -direction : name === "name" ? 1 : -1;
-        order = name;
-        showRows();
-    });
-
-byId("all").addEventListener("change", (event) => {
-    for (const entry of entries)
-        entry.isSelected = event.target.checked && isRemovable(entry);
-    showRows();
-});
-
-byId("deleted").addEventListener("click", async () => {
-    if (!showsDeleted && !await actions.hasVersions())
-        return actions.explainVersions();
+async function toggleDeleted() {
+    if (!showsDeleted && !await hasVersions())
+        return explainVersions();
     byId("deleted").ariaPressed = showsDeleted = !showsDeleted;
-    setQuery("");
-});
+    return true;
+}
+
+async function restoreSelected() {
+    const some = selected(false), isRestored = await restore(...some);
+
+    rows.select(some, !isRestored);
+    return isRestored;
+}
 
 function setQuery(text) {
     query = byId("query").value = text;
+    if (text)
+        setText("files-note", "Searching …");
     show();
 }
 
+rows.setUp({ label, buttons, onSelect: showSelection });
+uploads.setUp({
+    folder: currentFolder,
+    mayUpload: () => !byId("upload").hidden,
+    isListed: (uri) => rows.all().some((entry) => entry.uri === uri && isPresent(entry)),
+    onChange: () => { isStale = true; refresh(); },
+});
 byId("search").addEventListener("submit", (event) => { event.preventDefault(); setQuery(byId("query").value.trim()); });
 byId("query").addEventListener("input", (event) => event.target.value || setQuery(""));
-byId("remove").addEventListener("click", () => act(actions.remove, ...selected()));
+byId("deleted").addEventListener("click", () => act(toggleDeleted));
+byId("remove").addEventListener("click", () => act(actions.remove, currentFolder(), selected(true)));
+byId("restore").addEventListener("click", () => act(restoreSelected));
+byId("zip").addEventListener("click", () => act(actions.download, { ...currentPlace(), isDir: true }));
 byId("new-folder").addEventListener("click", () => act(actions.makeFolder, currentFolder()));
 addEventListener("hashchange", () => setQuery(""));

@@ -41,6 +41,30 @@ static const unsigned char uris_js[] = {
 static const unsigned char words_js[] = {
 #embed "words.js"
 };
+static const unsigned char listing_js[] = {
+#embed "listing.js"
+};
+static const unsigned char preview_js[] = {
+#embed "preview.js"
+};
+static const unsigned char restore_js[] = {
+#embed "restore.js"
+};
+static const unsigned char rows_js[] = {
+#embed "rows.js"
+};
+static const unsigned char timeline_js[] = {
+#embed "timeline.js"
+};
+static const unsigned char undo_js[] = {
+#embed "undo.js"
+};
+static const unsigned char versions_js[] = {
+#embed "versions.js"
+};
+static const unsigned char viewer_js[] = {
+#embed "viewer.js"
+};
 
 static const char script[] = "text/javascript; charset=utf-8";
 
@@ -61,15 +85,23 @@ static const struct {
     { "uploads.js", script, uploads_js, sizeof uploads_js },
     { "uris.js", script, uris_js, sizeof uris_js },
     { "words.js", script, words_js, sizeof words_js },
+    { "listing.js", script, listing_js, sizeof listing_js },
+    { "preview.js", script, preview_js, sizeof preview_js },
+    { "restore.js", script, restore_js, sizeof restore_js },
+    { "rows.js", script, rows_js, sizeof rows_js },
+    { "timeline.js", script, timeline_js, sizeof timeline_js },
+    { "undo.js", script, undo_js, sizeof undo_js },
+    { "versions.js", script, versions_js, sizeof versions_js },
+    { "viewer.js", script, viewer_js, sizeof viewer_js },
 };
 
 /*
  * The page loads scripts, styles and data only from the server, and no foreign site may show the
- * page in a frame.
+ * page in a frame. Blobs are the pictures of preview.js.
  */
 static const char policy[] =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; "
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 void
 page(struct request *request)

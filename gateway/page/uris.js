@@ -2,7 +2,7 @@
 
 export const top = "viking://", buckets = "s3://", first = "viking://resources";
 
-const plain = (text) => text.replace(/%(23|3F|5C|3A|7B|25)/gi, decodeURIComponent);
+export const plain = (text) => text.replace(/%(23|3F|5C|3A|7B|25)/gi, decodeURIComponent);
 
 export const rootOf = (uri) => (uri.startsWith(buckets) ? buckets : top);
 export const nameOf = (uri) => plain(uri.slice(uri.lastIndexOf("/") + 1));

@@ -36,17 +36,32 @@ export function ago(then_s) {
     return then_s === 0 ? "not yet" : seconds < 60 ? "just now" : `${duration(seconds)} ago`;
 }
 
-/* The times of files have a form that --at takes. */
-const localTime = (date) => new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, 19).replace("T", " ");
+export const msOf = (ns) => Number(ns.slice(0, -6));
 
-export const fileTime = (text) => (isNaN(new Date(text)) ? "" : localTime(new Date(text)));
+/* Format a time as an input of the type datetime-local takes it. */
+export const localTime = (ms) => new Date(ms - new Date(ms).getTimezoneOffset() * 60000).toISOString().slice(0, 19);
 
-/* Both times are texts of nanoseconds. Show more than milliseconds only if the next version came within the same one. */
-export function versionTime(since_ns, next_ns = "") {
-    const date = new Date(since_ns.slice(0, -9) * 1000), digits = next_ns.startsWith(since_ns.slice(0, -6)) ? 9 : 3;
+const minuteFormat = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: "short" });
 
-    return `${localTime(date)}.${since_ns.slice(-9).slice(0, digits)}${date.toTimeString().match(/[-+]\d{4}/)[0]}`;
+export const fileTime = (text) => (isNaN(new Date(text)) ? "" : minuteFormat.format(new Date(text)));
+
+export const day = (ns) => new Date(msOf(ns)).toLocaleDateString([], { dateStyle: "medium" });
+
+/* Format a text of nanoseconds for a sentence: "today at 11:16:50", or "on 9 Jan 2027 at 11:16:50". */
+export function moment(ns, on = "on ") {
+    const date = new Date(msOf(ns)), today = new Date();
+    const yesterday = new Date(today.getFullYear(), today.getMonth(), today.getDate() - 1);
+    const near = { [today.toDateString()]: "today", [yesterday.toDateString()]: "yesterday" }[date.toDateString()];
+
+    return `${near ?? on + day(ns)} at ${date.toLocaleTimeString([], { timeStyle: "medium" })}`;
 }
+
+export const capital = (text) => `${text[0].toUpperCase()}${text.slice(1)}`;
+
+/* Say why a request has failed. fetch() throws a TypeError, whose words are for programmers. */
+export const failure = (error) => (error instanceof TypeError ? "The server does not answer." : error.message);
+
+export const unseenLines = (unseen) => Object.entries(unseen ?? {}).map(([name, reason]) => `Backup '${name}' was not seen: ${reason}`);
 
 export const byId = (id) => document.getElementById(id);
 

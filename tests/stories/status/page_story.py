@@ -82,7 +82,7 @@ def test_files_are_renamed_sorted_found_and_selected(site):
             shows(tab, "dialog[open]", answer)
             click(tab, "[open] [value=cancel]")
         site.write("viking://resources/deep/[ä]*.txt", "333")
-        tab.find_element(By.ID, "query").send_keys("[ä]*\n")
+        tab.find_element(By.ID, "query").send_keys("[ä]\n")
         lists(tab, "b[Ä]*", "[ä]*.txt")
         for css in ("#all", "#remove", ACT):
             click(tab, css)
@@ -104,7 +104,7 @@ def test_a_deleted_file_comes_back_and_is_shared(site):
         click(tab, "#deleted")
         for choice, size in ((":checked", "5 B"), ("label:last-of-type input", "3 B")):
             click(tab, "[aria-label^=Versions]")
-            shows(tab, "dialog", EVIL, "Deleted on")
+            shows(tab, "dialog", EVIL, "\nDeleted ")
             names(tab)
             click(tab, "dialog " + choice)
             click(tab, ACT)
@@ -154,7 +154,7 @@ def test_a_deleted_folder_comes_back(site):
 
 def test_a_watched_folder_has_no_buttons_that_the_server_refuses_and_shows_its_alarm(site):
     def buttons():
-        return tab.execute_script("return [...document.querySelectorAll('#files :is(#tools, tbody) :is(button, .button), #files [type=checkbox]')]"
+        return tab.execute_script("return [...document.querySelectorAll('#files :is(#tools, tbody) :is(button:not(.file), .button), #files [type=checkbox]')]"
                                   ".filter(one => one.checkVisibility()).map(one => one.ariaLabel ?? one.innerText)")
 
     photos = site.path("my photos")
@@ -242,8 +242,10 @@ def test_files_are_uploaded_downloaded_and_deleted(site):
         shows(tab, "#file-rows", EVIL, "2.9 MiB")
         assert site.on_primary() == [EVIL]
         names(tab)
-        click(tab, "#file-rows a")
+        click(tab, "#file-rows .file")
+        click(tab, "dialog .choice :last-child")
         until(lambda: content_of(site.path(EVIL)) in tree(site.path("downloads")).values(), "the download")
+        click(tab, "dialog [value=cancel]")
         click(tab, "[aria-label^=Delete]")
         shows(tab, "dialog", "Delete " + EVIL)
         click(tab, ACT)
