@@ -260,6 +260,21 @@ place_read_marker(const struct backend_kind *kind, const struct backend_args *ar
     return outcome;
 }
 
+enum outcome
+place_read_file(const struct backend_kind *kind, const struct backend_args *args, const char *path,
+    size_t most_bytes, struct bytes *file, struct report *report)
+{
+    struct backend *backend;
+    enum outcome outcome = open_reader(kind, &backend, args, report);
+
+    if (outcome != DONE)
+        return outcome;
+    outcome = blocking_read_file((struct blocking){ .kind = kind, .backend = backend },
+        (struct reading){ .path = path, .shows_damage = true }, most_bytes, file, report);
+    kind->close(&backend);
+    return is_absent(outcome, report) ? DONE : outcome;
+}
+
 /*
  * Make the id for a new place. A backup that hung during its stop may mark a new place at the same
  * time as its successor. Therefore every backup of this process gives a place the same id.

@@ -58,6 +58,9 @@ enum outcome place_inspect(const struct backend_kind *, const struct backend_arg
 /* Open the place, and read only the marker and its seq. */
 enum outcome place_read_marker(const struct backend_kind *, const struct backend_args *,
     struct marker *, struct report *);
+/* Open the place, and read one file. A missing one counts as empty. */
+enum outcome place_read_file(const struct backend_kind *, const struct backend_args *,
+    const char *path, size_t most_bytes, struct bytes *file, struct report *);
 /* Lock the directory of a backup until the handle closes. RETRY: another handle has the lock. */
 enum outcome place_lock(const struct backend_kind *, struct backend *, const struct backend_args *,
     struct report *);

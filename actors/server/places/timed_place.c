@@ -43,21 +43,6 @@ release(struct call *call)
     free(call);
 }
 
-static enum outcome
-read_file(struct call *call)
-{
-    struct backend *backend;
-    enum outcome outcome = call->kind->open(&backend, &call->args, &call->report);
-
-    if (outcome != DONE)
-        return outcome;
-    outcome = blocking_read_file((struct blocking){ .kind = call->kind, .backend = backend },
-        (struct reading){ .path = call->path, .shows_damage = true }, call->most_bytes, &call->file,
-        &call->report);
-    call->kind->close(&backend);
-    return is_absent(outcome, &call->report) ? DONE : outcome;
-}
-
 static void *
 thread_main(void *arg)
 {
@@ -65,7 +50,8 @@ thread_main(void *arg)
     ssize_t written;
 
     if (call->path)
-        call->outcome = read_file(call);
+        call->outcome = place_read_file(call->kind, &call->args, call->path, call->most_bytes,
+            &call->file, &call->report);
     else if (call->wanted)
         call->outcome =
             place_mark(call->kind, NULL, &call->args, call->wanted, &call->place, &call->report);
@@ -165,7 +151,6 @@ timed_place_read(const struct backend_kind *kind, const struct backend_args *arg
     struct place unused;
 
     if (call) {
-        call->args.is_reader = true;
         call->path = path;
         call->most_bytes = most_bytes;
     }

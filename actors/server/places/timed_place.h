@@ -20,7 +20,7 @@ enum {
 /* Call place_mark() or place_inspect().  RETRY: no answer within `timeout_ms`. */
 enum outcome timed_place_call(const struct backend_kind *, const struct backend_args *,
     const struct marker *wanted, int timeout_ms, struct place *, struct report *);
-/* Likewise, read a file, whose path must be a constant. A missing one counts as empty. */
+/* Likewise, call place_read_file(). The path must be a constant. */
 enum outcome timed_place_read(const struct backend_kind *, const struct backend_args *,
     const char *path, size_t most_bytes, struct bytes *file, struct report *);
 

@@ -88,6 +88,13 @@ timed_place_call(const struct backend_kind *kind, const struct backend_args *arg
     return ended->outcome;
 }
 
+enum outcome
+timed_place_read(const struct backend_kind *kind, const struct backend_args *args, const char *path,
+    size_t most_bytes, struct bytes *file, struct report *report)
+{
+    return place_read_file(kind, args, path, most_bytes, file, report);
+}
+
 /* Inspect the places in turn.  A world has one thread, so the places share the time. */
 void
 timed_place_inspect_all(struct timed_inspection *inspections, size_t count, int timeout_ms)
