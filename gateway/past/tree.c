@@ -1,6 +1,7 @@
 #include "gateway/past/tree.h"
 
 #include "base/names/moment.h"
+#include "gateway/api/inquiry.h"
 #include "gateway/request/answer.h"
 #include "gateway/users/access.h"
 #include "gateway/wire/name_match.h"
@@ -30,16 +31,21 @@ earliest(uint64_t one_ns, uint64_t other_ns)
 static void
 note_backup(void *context, const struct earlier_backup *backup)
 {
-    struct past_coverage *self = &((struct walk *) context)->coverage;
+    struct walk *walk = context;
+    struct past_coverage *self = &walk->coverage;
 
     self->is_covered |= backup->covers && backup->keep_days > 0 && backup->first_ns > 0;
     self->keep_days = MAX(self->keep_days, backup->keep_days);
     self->first_ns = earliest(self->first_ns, backup->keep_days > 0 ? backup->first_ns : 0);
     self->months.before_ns = MAX(self->months.before_ns, backup->month_ns);
     self->months.after_ns = earliest(self->months.after_ns, backup->next_ns);
-    if (*backup->failure)
-        snprintf(self->failure, sizeof self->failure, "backup '%s' was not seen: %s", backup->name,
-            backup->failure);
+    if (!*backup->failure)
+        return;
+    json_t *reason = inquiry_reason(walk->request, backup->failure);
+
+    snprintf(self->failure, sizeof self->failure, "backup '%s' was not seen: %s", backup->name,
+        json_string_value(reason));
+    json_decref(reason);
 }
 
 /* Return true if no backup will ever have the time. One that is away might. */
@@ -117,7 +123,7 @@ skip_entry(void *, const struct earlier_entry *)
 bool
 past_ask_backups(struct request *request, struct past_coverage *coverage)
 {
-    struct walk walk = { .coverage = *coverage };
+    struct walk walk = { request, .coverage = *coverage };
     struct knarr_result result;
 
     if (earlier_list(request->knarr,

@@ -244,6 +244,18 @@ def test_the_past_has_the_rights_of_the_present(site):
         assert unpacked(ask(site, "GET", "/" + ticket(site, "s3://photos", ann, at=when).result()["url"]))["photos/a"] == b"in a bucket"
 
 
+def test_only_an_administrator_learns_the_path_of_a_backup_that_is_away(site):
+    serve(site, server={"root_api_key": "root"}, items=[keeping(site)])
+    site.write("a", "text", "--wait")
+    before = moment(site)
+    user, admin = ({"X-API-Key": user_key(site, *words)} for words in (["bob"], ["ann", "--admin"]))
+    site.knarr("backup", "pause", "b")
+    os.rename(site.path("b"), site.path("away"))
+    until(lambda: site.path("b").encode() in past(site, ROOT, before, admin).body, "the administrator gets the cause")
+    for answer in past(site, ROOT, before, user), propfind(site, "/past/", **user):
+        assert answer.status == 503 and site.directory.encode() not in answer.body, answer.body
+
+
 def test_a_ticket_opens_only_what_it_names_and_a_bad_link_says_why(site):
     def explained(link):
         answer = ask(site, "GET", link, headers={"Accept": "text/html,*/*"})
