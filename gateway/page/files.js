@@ -75,6 +75,8 @@ const selected = (arePresent) => rows.selected().filter((entry) => isPresent(ent
 
 function showSelection() {
     for (const [id, verb, some] of [["remove", "Delete", selected(true)], ["restore", "Restore", selected(false)]]) {
+        if (some.length === 0 && document.activeElement === byId(id))
+            byId("breadcrumbs").focus({ preventScroll: true });
         byId(id).hidden = some.length === 0;
         setText(id, `${verb} ${count(some.length, "item")}`);
     }
@@ -100,7 +102,8 @@ function showPlace(place, { at_ns = place.at_ns, error }) {
     byId("files").hidden = document.body.dataset.state === "closed";
     byId("files").classList.toggle("past", Boolean(at_ns));
     byId("past").hidden = !at_ns;
-    setText("past-time", at_ns && `This is the folder as it was ${moment(at_ns)}.`);
+    setText("past-time", at_ns && (error ? `You chose ${moment(at_ns, "")}.` : `This is the folder as it was ${moment(at_ns)}.`));
+    setText("to-undo", caller().may_write ? "Restore this folder …" : "Compare with now");
     byId("to-present").href = addressOf(uri);
     byId("to-undo").href = addressOf(uri, at_ns, true);
     byId("to-undo").hidden = !at_ns || place.showsUndo || Boolean(error) || uri === rootOf(uri);

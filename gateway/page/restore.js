@@ -6,6 +6,7 @@
 import { caller } from "./backups.js";
 import { commands, open, text } from "./dialog.js";
 import { fetchResult } from "./server.js";
+import { addressOf } from "./uris.js";
 import { count, failure, make, moment, showToast } from "./words.js";
 
 const failuresShown = 5;
@@ -41,6 +42,10 @@ export async function restore(...entries) {
     const progress = make("progress", { max: entries.length, value: 0, hidden: "", "aria-label": "Restored items" });
     let waiting = entries, files = 0, isUncertain = false, isClosed = false;
 
+    if (entry.isWatched && entry.at_ns && entry.isDir) {
+        location.hash = addressOf(entry.uri, entry.at_ns, true); /* the command comes with the list of what it replaces */
+        return false;
+    }
     if (entry.isWatched)
         return open(`Restore ${what}`, howToRestore(entry.at_ns ? await commandFor(entry.uri, entry.at_ns)
             : (await fetchResult("GET", "api/v1/fs/deletion", { uri: entry.uri })).command));

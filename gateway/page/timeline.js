@@ -59,6 +59,7 @@ function draw() {
     const offered = past.events.toReversed().sort((one, other) => weight(other) - weight(one)).slice(0, eventsOffered);
 
     byId("time-line").hidden = byId("time-ends").hidden = !hasHistory();
+    byId("choose-time").hidden = past !== unknown && !hasHistory();
     if (hasHistory()) {
         drawLine();
         setText("time-first", day(past.first_ns));

@@ -41,7 +41,7 @@ function describe(folder, undo) {
         group(`${count(created, "file")} would come back`, created, having("create"), folder.uri),
         group(`${count(replaced, "file")} would be replaced`, replaced, having("replace"), folder.uri),
         replaced > 0 ? make("p", { class: "caution" }, make("strong", {}, "Your own last work may be among these. "),
-            "The earliest changes come first, so check the top of the list. What is replaced stays as a version.") : null,
+            "The earliest changes come first, so check the top of the list. What is replaced is not lost.") : null,
         stays, ...nextStep(folder, undo)];
 }
 

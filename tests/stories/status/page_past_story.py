@@ -71,9 +71,10 @@ def close(tab):
 
 
 def tab_to(tab, words):
-    """Press Tab until the focus is on the control with these words."""
+    """Press Tab until the focus is on a control that begins with these words."""
+    script = "const one = document.activeElement; return one.matches('a, button, input') ? one.ariaLabel ?? one.innerText : ''"
     for _ in range(150):
-        if words in tab.execute_script("const one = document.activeElement; return one.matches('a, button, input') ? one.ariaLabel ?? one.innerText : ''"):
+        if tab.execute_script(script).startswith(words):
             return
         ActionChains(tab).send_keys(Keys.TAB).perform()
     raise AssertionError("the keyboard does not reach " + words)
@@ -117,6 +118,7 @@ def test_the_keyboard_reaches_the_time_before_an_attack_and_its_pictures(site):
         lists(tab, "photos")
         tab_to(tab, "photos")
         press(tab, "\n")
+        shows(tab, "#breadcrumbs", "photos")
         shows(tab, "#timeline", "reaches back to", "Just before 24 files were overwritten and 2 removed")
         tab_to(tab, "1.png")
         press(tab, "\n")
@@ -150,8 +152,9 @@ def test_the_keyboard_reaches_the_time_before_an_attack_and_its_pictures(site):
 def test_an_administrator_sees_what_the_undo_replaces_and_gets_its_command(site):
     photos, before = attacked(site, server=KEYS)
     with browser(site) as tab:
-        go(tab, f"{R}photos?at={before}&undo")
+        go(tab, f"{R[:-1]}?at={before}")
         sign_in(tab, user_key(site, "root", "--admin"))
+        click(tab, "[aria-label='Restore: photos']")
         shows(tab, "#undo-plan", "2 files would come back", "24 files would be replaced", "Your own last work", "knarr restore")
         names(tab)
         click(tab, "[aria-label='Versions: 3.png']")
