@@ -103,7 +103,7 @@ function showPlace(place, { at_ns = place.at_ns, error }) {
     byId("files").classList.toggle("past", Boolean(at_ns));
     byId("past").hidden = !at_ns;
     setText("past-time", at_ns && (error ? `You chose ${moment(at_ns, "")}.` : `This is the folder as it was ${moment(at_ns)}.`));
-    setText("to-undo", caller().may_write ? "Restore this folder …" : "Compare with now");
+    setText("to-undo", caller().may_write ? "Restore this folder\u00a0…" : "Compare with now");
     byId("to-present").href = addressOf(uri);
     byId("to-undo").href = addressOf(uri, at_ns, true);
     byId("to-undo").hidden = !at_ns || place.showsUndo || Boolean(error) || uri === rootOf(uri);
