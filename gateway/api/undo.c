@@ -33,9 +33,17 @@ is_file(const struct pair *pair)
 
 constexpr size_t ENTRIES_MAX = 200; /* of each action */
 
-enum action { ACTION_REPLACE, ACTION_CREATE, ACTION_LATER, ACTIONS };
+enum action {
+    ACTION_REPLACE,
+    ACTION_CREATE,
+    ACTION_LATER,
+    ACTION_BLOCKED,
+    ACTION_EXCLUDED,
+    ACTIONS
+};
 
-static const char *const action_names[ACTIONS] = { "replace", "create", "later" };
+static const char *const action_names[ACTIONS] = { "replace", "create", "later", "blocked",
+    "excluded" };
 
 struct undo {
     struct inquiry inquiry;
@@ -83,18 +91,26 @@ note_difference(void *context, const struct pair *pair)
     if (!access_shows(self->inquiry.request, pair->uri))
         return false;
     self->has_found = true;
-    if (was_file(pair) && !pair->now && !pair->then->is_excluded)
-        add_action(self, ACTION_CREATE, pair, pair->then->since_ns);
-    if (!is_file(pair) || (was_file(pair) && earlier_is_same(pair->then, pair->now)) ||
-        (pair->then && pair->then->is_excluded))
+    const bool is_excluded = was_file(pair) && pair->then->is_excluded;
+
+    if (was_file(pair) && !is_file(pair))
+        add_action(self,
+            is_excluded     ? ACTION_EXCLUDED
+                : pair->now ? ACTION_BLOCKED
+                            : ACTION_CREATE,
+            pair, pair->then->since_ns);
+    if (!is_file(pair) || (was_file(pair) && earlier_is_same(pair->then, pair->now)))
         return true;
     since_ns = present_since_ns(self, pair);
     if (since_ns > 0 && since_ns <= self->pairs.time.at_ns &&
         !(pair->then && pair->then->since_ns > since_ns))
         return true; /* see rollback_is_answer() */
     if (!was_file(pair) || !pair_has_same_content(&self->pairs, pair))
-        add_action(self, pair->then ? ACTION_REPLACE : ACTION_LATER, pair,
-            since_ns > 0 ? since_ns : pair->now->mtime_ns);
+        add_action(self,
+            is_excluded      ? ACTION_EXCLUDED
+                : pair->then ? ACTION_REPLACE
+                             : ACTION_LATER,
+            pair, since_ns > 0 ? since_ns : pair->now->mtime_ns);
     return true;
 }
 
@@ -167,10 +183,11 @@ answer_undo(struct undo *self)
             "%.400s exists neither now nor at that time", self->inquiry.uri);
     else if (entries)
         answer_result(request,
-            json_pack("{s:I, s:I, s:I, s:O, s:b, s:o, s:O}", "created", self->counts[ACTION_CREATE],
-                "replaced", self->counts[ACTION_REPLACE], "later", self->counts[ACTION_LATER],
-                "entries", entries, "has_more", has_more, "command", undo_command(self), "unseen",
-                self->inquiry.unseen));
+            json_pack("{s:I, s:I, s:I, s:I, s:I, s:O, s:b, s:o, s:O}", "created",
+                self->counts[ACTION_CREATE], "replaced", self->counts[ACTION_REPLACE], "later",
+                self->counts[ACTION_LATER], "blocked", self->counts[ACTION_BLOCKED], "excluded",
+                self->counts[ACTION_EXCLUDED], "entries", entries, "has_more", has_more, "command",
+                undo_command(self), "unseen", self->inquiry.unseen));
     json_decref(entries);
 }
 

@@ -2,7 +2,7 @@
 
 import { knarr } from "./backups.js";
 import { fetchResult } from "./server.js";
-import { first } from "./uris.js";
+import { first, plain } from "./uris.js";
 import { count, numberFormat, unseenLines } from "./words.js";
 
 const listedAtOnce = 100000; /* the most that fs/ls gives */
@@ -18,6 +18,26 @@ async function allPages(route, query) {
         entries = entries.concat(page.entries);
     }
     return { entries, at_ns: page.at_ns, notes: page.next ? [`Only the first ${numberFormat.format(entries.length)} are shown. Type more of the name.`] : [] };
+}
+
+const isClosed = (error) => error.status === 403;
+
+/* The server refuses a whole search of the past that would enter a private folder, so we go around those. */
+async function searchPast(uri, at, name) {
+    const ask = (query) => allPages("api/v1/fs/past", { uri, at, ...query });
+
+    try {
+        return await ask({ name, recursive: true });
+    } catch (error) {
+        if (!isClosed(error))
+            throw error;
+    }
+    const parts = [await ask({ name })];
+
+    for (const child of (await ask()).entries.filter((entry) => entry.isDir))
+        parts.push(await searchPast(child.uri, at, name).catch((error) =>
+            (isClosed(error) ? { entries: [], notes: [`${plain(child.uri)} is private, and was not searched.`] } : Promise.reject(error))));
+    return { entries: parts.flatMap((part) => part.entries), at_ns: parts[0].at_ns, notes: [...new Set(parts.flatMap((part) => part.notes))] };
 }
 
 async function children(uri) {
@@ -48,7 +68,7 @@ async function deleted(uri, search) {
 export async function list({ uri, at_ns }, name, showsDeleted) {
     const search = name ? { recursive: true, name } : undefined;
     const mayBeGone = (error) => (error.status === 404 && (uri === first || showsDeleted) ? { entries: [], notes: [] } : Promise.reject(error));
-    const there = await (at_ns ? allPages("api/v1/fs/past", { uri, at: at_ns, ...search })
+    const there = await (at_ns ? (name ? searchPast(uri, at_ns, name) : allPages("api/v1/fs/past", { uri, at: at_ns }))
         : (name ? allPages("api/v1/fs/find", { uri, name }) : children(uri)).catch(mayBeGone));
     const gone = showsDeleted && !at_ns ? await deleted(uri, search) : { entries: [], notes: [], problems: [] };
     const entries = there.entries.concat(gone.entries);

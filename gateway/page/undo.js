@@ -32,17 +32,20 @@ function nextStep(folder, { created, replaced, command }) {
 }
 
 function describe(folder, undo) {
-    const { created, replaced, later, entries } = undo, having = (action) => entries.filter((entry) => entry.action === action);
+    const { created, replaced, later, blocked, excluded, entries } = undo, having = (action) => entries.filter((entry) => entry.action === action);
     const stays = later > 0 ? make("p", { class: "note" }, `${count(later, "file")} came later, and would stay.`) : null;
+    const missing = [
+        group(`${count(blocked, "file")} cannot come back until you rename the folder that has taken the name`, blocked, having("blocked"), folder.uri),
+        group(`${count(excluded, "file")} cannot come back, because the backups' rules leave ${excluded === 1 ? "it" : "them"} out`, excluded, having("excluded"), folder.uri)];
 
     if (created + replaced === 0)
-        return [text("Nothing to undo: every file of that time is there, and unchanged."), stays];
+        return [blocked + excluded === 0 ? text("Nothing to undo: every file of that time is there, and unchanged.") : null, ...missing, stays];
     return [
         group(`${count(created, "file")} would come back`, created, having("create"), folder.uri),
         group(`${count(replaced, "file")} would be replaced`, replaced, having("replace"), folder.uri),
         replaced > 0 ? make("p", { class: "caution" }, make("strong", {}, "Your own last work may be among these. "),
             "The earliest changes come first, so check the top of the list. What is replaced is not lost.") : null,
-        stays, ...nextStep(folder, undo)];
+        ...missing, stays, ...nextStep(folder, undo)];
 }
 
 export function hide() {
