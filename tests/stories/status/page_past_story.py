@@ -196,6 +196,25 @@ def test_a_read_only_key_on_a_phone_looks_and_downloads_but_has_no_other_buttons
             same([archive.read(name) for name in archive.namelist() if name.endswith("a.txt")], [b"old"])
 
 
+def test_the_versions_of_a_renamed_file_include_those_of_its_old_names(site):
+    serve(site, items=usb(site))
+    put(site, {"d/draft": b"first", "d/twin": b"of twin"})
+    put(site, {"d/draft": b"second!"})
+    site.knarr("rm", "d/twin", "--wait")
+    for old, new in ("draft", "letter"), ("letter", "final"):
+        site.knarr("mv", "d/" + old, "d/" + new, "--wait")
+    with browser(site) as tab:
+        go(tab, R + "d")
+        click(tab, "[aria-label='Versions: final']")
+        shows(tab, "dialog", "named letter", "named draft", "under its old name")
+        assert "twin" not in text(tab, "dialog")
+        click(tab, "dialog [type=radio][value='3']")
+        shows(tab, "dialog .pair", "first", "second!")
+        click(tab, ACT)
+        lists(tab, "draft", "final")
+        same(site.knarr("cat", "d/draft"), "first")
+
+
 def test_several_files_come_back_at_once_from_the_past_and_from_the_deleted(site):
     serve(site, items=usb(site))
     put(site, {"a": b"1", "b": b"2", "d/plage": b"3", "d/Plage 2": b"4"})
