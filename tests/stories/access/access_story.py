@@ -147,7 +147,7 @@ def test_a_read_only_http_key_changes_nothing_through_any_route(site):
     """Tries every row of routes.def. A new row must refuse the key, unless you add its handler here."""
     only_reads = re.compile("page|health|ready|metrics|content_(read|download|abstract|overview)|search_(glob|grep)|ovpack_export|"
                             "fs_(ls|tree|stat|attrs|versions?|deleted|deletion|watched|changes)|system_(status|wait)|debug_health|"
-                            "constant_result|observer_.*|(webdav|past)_(options|get|propfind)|fs_(past|ticket|download)")
+                            "constant_result|observer_.*|(webdav|past)_(options|get|propfind)|fs_(past|ticket|download|find|timeline|undo|protection)")
     table = document("gateway/routes/routes.def")
     rows = re.findall(r'(?m)^ROUTE\("(.*?)", "(.*?)", (\w+),', table)
     serve(site)
