@@ -21,6 +21,7 @@ from support.trees import URI, attributes, make, on, serve
 from support.versions import moment
 
 LONG_AGO_NS = 981173106_123456789
+ALONE_BYTES = 17 * MIB  # two such files are too much to travel side by side
 
 
 def test_files_and_directories_keep_their_times_and_modes_there_and_back(site):
@@ -135,7 +136,7 @@ def test_a_directory_that_cannot_be_made_is_one_error_and_its_files_are_counted(
 
 def test_the_same_command_continues_after_an_interrupt_and_waits_for_the_earlier_files_too(site):
     """The backup is down, so the first large file waits, and the second file cannot begin."""
-    make(site, {"a": os.urandom(2 * MIB), "b": os.urandom(2 * MIB)})
+    make(site, {name: os.urandom(ALONE_BYTES) for name in "ab"})
     serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
     site.knarr("mkdir", URI, "--wait")
     site.steer("control", "all down")
@@ -449,7 +450,7 @@ def test_wait_shows_its_progress_on_a_terminal_only(site):
 
 def test_import_shows_files_bytes_rate_and_remaining_time(site):
     """The first file waits for the backup for more than half a second."""
-    make(site, {"a": os.urandom(2 * MIB), "b": os.urandom(2 * MIB)})
+    make(site, {name: os.urandom(ALONE_BYTES) for name in "ab"})
     serve(site, flaky("b1", site.path("b1"), site.steer("control", "")))
     site.knarr("mkdir", URI, "--wait")
     site.steer("control", "all down")
@@ -460,7 +461,7 @@ def test_import_shows_files_bytes_rate_and_remaining_time(site):
             site.steer("control", "")
 
     healed = []
-    on_a_terminal(site, ["put", "-r", "source", URI, "--wait"], rb"\r1 of 2 files  2.0 of 4.0 MiB  \d+ files/s  \d+:\d\d",
+    on_a_terminal(site, ["put", "-r", "source", URI, "--wait"], rb"\r1 of 2 files  17.0 of 34.0 MiB  \d+ files/s  \d+:\d\d",
                   lambda: None, heal_late)
 
 
