@@ -129,6 +129,7 @@ struct rounds {
     uint64_t written_ms, reported_ms, offered_ms;
     uint64_t announced_ms, pace_ms; /* the last announcement; the time since the one before */
     uint64_t flush_ms;              /* the duration of the last flush or logged group */
+    uint64_t new_files;             /* that have come with their content, for the next round */
     struct read_position cursor;
     uint64_t saved;       /* the cursor in the last durable segment */
     struct bytes results; /* the packed RESULTs of the jobs that no flush covers yet */

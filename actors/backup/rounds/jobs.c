@@ -295,6 +295,7 @@ want_round_for(struct backup *self, const struct job *job, bool at_once)
 
     if (job->item.row.kind != MKDIR)
         rounds->offered_ms = now_ms;
+    rounds->new_files += offer->inlined;
     rounds_want(self, at_once || offer->awaited || is_alone ? ROUND_NOW : ROUND_SOON);
 }
 

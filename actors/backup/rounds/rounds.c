@@ -40,7 +40,7 @@ enum {
     UNAWAITED_MAX = 16, /* rows in a group; a round serves more rows better, and skips versions */
     LOGGED_ITEMS_BYTES_MAX = INTAKE_RESERVE_BYTES / 2, /* the rest: new rows, a compaction */
     ITEM_BYTES = 512, /* in the log, without its path and its attributes */
-    BATCH_ITEMS = 64, /* so many at once are a batch, and the next one is probably on its way */
+    BATCH_FILES = 32, /* so many new ones are a batch, and the next one is probably on its way */
     BATCH_DELAYS = 4, /* how many flush_delay_ms we then wait for it */
     FIRST_ROUNDS = 3, /* a session that fails within these rounds does not reset the backoff */
 };
@@ -259,7 +259,7 @@ run_round(struct backup *self, struct fiber *fiber, struct report *report)
     struct bytes results;
 
     rounds->is_quiet = rounds->waiting == 0;
-    rounds->waiting = 0;
+    rounds->waiting = rounds->new_files = 0;
     rounds->is_urgent = false;
     if (writes)
         outcome = write_segment(self, fiber, report);
@@ -505,7 +505,7 @@ log_and_apply(struct backup *self)
     }
     report_results(self, &results);
     self->manifest.head.cursor = self->rounds.cursor.position;
-    self->rounds.waiting = 0;
+    self->rounds.waiting = self->rounds.new_files = 0;
     if (self->jobs.unannounced) /* a row has failed, so the rest of the group needs a round */
         self->rounds.waiting++;
 }
@@ -524,7 +524,7 @@ static uint64_t
 round_due_ms(const struct backup *self)
 {
     const struct rounds *rounds = &self->rounds;
-    const uint64_t delays = rounds->waiting >= BATCH_ITEMS ? BATCH_DELAYS : 1;
+    const uint64_t delays = rounds->new_files >= BATCH_FILES ? BATCH_DELAYS : 1;
 
     if (rounds->waiting > 0)
         return MIN(rounds->wanted_ms + delays * self->tune.flush_delay_ms, rounds->latest_ms);
