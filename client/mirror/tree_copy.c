@@ -132,7 +132,7 @@ end_put(struct tree_copy *self, const struct copy_item *item, const char *uri, u
     }
     hash_cache_add(&self->plan->hashes, stamp, result->hash);
     self->plan->frontend->on_receipt(self->plan->frontend->context, uri, result);
-    count_file(self, copy_check_result(self->plan, result));
+    self->plan->copied += copy_check_result(self->plan, result);
 }
 
 static void
@@ -147,6 +147,7 @@ put_link_alone(struct tree_copy *self, struct copy_item *item, const char *path,
         local_refuse(&result, path, "read", errno);
     else
         knarr_write(self->plan->knarr, uri, target, (size_t) length, &write_options, &result);
+    frontend_count(self->plan->frontend, 1, 0);
     end_put(self, item, uri, 0, &result);
 }
 
@@ -170,6 +171,7 @@ put_file_through(struct tree_copy *self, struct knarr *knarr, struct copy_item *
     source.terms = item->terms;
     (item->has_grown ? source_put_grown : source_put)(&source, knarr, uri, &write_options, &result);
     source_close(&source);
+    frontend_count(self->plan->frontend, 1, 0); /* our turn may come only at the batch's end */
     tasks_await_turn(self->tasks);
     if (self->plan->is_aborted && result.outcome != KNARR_DONE)
         knarr_result_clear(&result);
@@ -222,7 +224,7 @@ on_written(void *context, struct batch_answer *answer)
         return;
     if (*upload.hash ? result->seq > 0 && strcmp(result->hash, upload.hash) == 0
                      : !may_pass(result)) {
-        frontend_count(upload.copy->plan->frontend, 0, upload.item->size);
+        frontend_count(upload.copy->plan->frontend, 1, upload.item->size);
         end_put(upload.copy, upload.item, answer->uri, upload.item->stamp, result);
         return;
     }

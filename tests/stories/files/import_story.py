@@ -461,7 +461,7 @@ def test_import_shows_files_bytes_rate_and_remaining_time(site):
             site.steer("control", "")
 
     healed = []
-    on_a_terminal(site, ["put", "-r", "source", URI, "--wait"], rb"\r1 of 2 files  17.0 of 34.0 MiB  \d+ files/s  \d+:\d\d",
+    on_a_terminal(site, ["put", "-r", "source", URI, "--wait"], rb"\r1 of 2 files  17 of 34 MiB  \d+ files/s  \d+:\d\d",
                   lambda: None, heal_late)
 
 
