@@ -3,6 +3,7 @@
 #include "base/cleanup.h"
 #include "base/names/percent.h"
 #include "gateway/api/entries.h"
+#include "gateway/api/inquiry.h"
 #include "gateway/past/archive.h"
 #include "gateway/past/past.h"
 #include "gateway/past/times.h"
@@ -53,8 +54,7 @@ add_entry(void *context, const struct earlier_entry *found)
                json_pack("{s:o, s:b, s:I, s:o, s:o}", "uri", text_json(entry->uri), "isDir",
                    entry->is_directory, "size",
                    (json_int_t) (entry->is_directory ? 0 : entry->size), "modTime",
-                   entry_time_json(entry->mtime_ns, true), "since_ns",
-                   json_sprintf("%" PRIu64, since_ns)))
+                   entry_time_json(entry->mtime_ns, true), "since_ns", inquiry_time(since_ns)))
         ? PAST_GO_ON
         : PAST_FAILED;
 }
@@ -76,9 +76,9 @@ answer_entries(struct page *self, const char *after)
             "`after` must be the `next` of the page before");
     else if (past_list(self->request, &self->listing))
         answer_result(self->request,
-            json_pack("{s:o, s:O, s:s?}", "at_ns",
-                json_sprintf("%" PRIu64, self->listing.time.at_ns), "entries", self->entries,
-                "next", self->has_more ? bytes_text(&self->last) : nullptr));
+            json_pack("{s:o, s:O, s:s?}", "at_ns", inquiry_time(self->listing.time.at_ns),
+                "entries", self->entries, "next",
+                self->has_more ? bytes_text(&self->last) : nullptr));
     json_decref(self->entries);
     bytes_free(&self->last);
 }

@@ -3,9 +3,10 @@
 #include "base/clock.h"
 #include "base/mtime.h"
 #include "base/names/moment.h"
+#include "gateway/api/inquiry.h"
 #include "gateway/request/answer.h"
 
-#include <inttypes.h>
+#include <stdio.h>
 
 /* The days in which a backup was away, or held by an alarm, do not count towards keep_days. */
 constexpr uint64_t FURTHER_DAYS_MAX = 366;
@@ -72,8 +73,8 @@ past_time_parse(struct request *request, const char *text, enum cause cause, str
     }
     if (period.first_ns > now_ns) {
         answer_error(request, CAUSE_NOT_FOUND,
-            json_pack("{s:o}", "before_ns", json_sprintf("%" PRIu64, now_ns)),
-            "'%.100s' is in the future", text);
+            json_pack("{s:o}", "before_ns", inquiry_time(now_ns)), "'%.100s' is in the future",
+            text);
         return false;
     }
     *time = period.last_ns < now_ns ? (struct past_time){ .at_ns = period.last_ns }

@@ -6,7 +6,6 @@
 #include "gateway/users/access.h"
 #include "gateway/wire/name_match.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -62,9 +61,9 @@ nearest_times(uint64_t before_ns, uint64_t after_ns)
     json_t *details = json_object();
 
     if (before_ns > 0)
-        json_object_set_new(details, "before_ns", json_sprintf("%" PRIu64, before_ns));
+        json_object_set_new(details, "before_ns", inquiry_time(before_ns));
     if (after_ns > 0)
-        json_object_set_new(details, "after_ns", json_sprintf("%" PRIu64, after_ns));
+        json_object_set_new(details, "after_ns", inquiry_time(after_ns));
     return details;
 }
 
